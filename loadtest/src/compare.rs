@@ -84,7 +84,11 @@ fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = (&'a Group<'a
     groups.iter().flat_map(|group| group.series.iter().map(move |series| (group, series)))
 }
 
-fn find_series<'a>(groups: &'a [Group], reference: &Group, label_matches: impl Fn(&str) -> bool) -> Option<&'a Series<'a>> {
+fn find_series<'a>(
+    groups: &'a [Group],
+    reference: &Group,
+    label_matches: impl Fn(&str) -> bool,
+) -> Option<&'a Series<'a>> {
     let group = groups.iter().find(|it| it.scenario == reference.scenario && it.parameters == reference.parameters)?;
     group.series.iter().find(|series| label_matches(series.label))
 }
@@ -182,6 +186,9 @@ mod tests {
 
     #[test]
     fn change_is_a_percentage_of_the_baseline() {
-        assert_eq!([format_change(4.0, 5.0), format_change(0.0, 0.0), format_change(0.0, 2.0)], ["+25.0 %", "0.0 %", "new"]);
+        assert_eq!(
+            [format_change(4.0, 5.0), format_change(0.0, 0.0), format_change(0.0, 2.0)],
+            ["+25.0 %", "0.0 %", "new"]
+        );
     }
 }

@@ -16,12 +16,12 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, FullJid, IqType, PresenceType, StanzaType};
 
 use crate::account::Account;
-use crate::workers::Share;
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
 use crate::progress::Progress;
 use crate::target::Target;
+use crate::workers::Share;
 
 /// The timeout for each read from the server while rosters are built.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -126,7 +126,12 @@ impl ContactGroups {
     ///
     /// # Errors
     /// A login fails, or the server does not follow RFC 6121 §3.
-    pub async fn prepare_users(&self, users: Range<usize>, resource: &str, progress: &Progress) -> Result<Vec<User>, Error> {
+    pub async fn prepare_users(
+        &self,
+        users: Range<usize>,
+        resource: &str,
+        progress: &Progress,
+    ) -> Result<Vec<User>, Error> {
         progress.begin_stage("logging in", users.len() as u64);
         let logged_in = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
         progress.begin_stage("making rosters", logged_in.len() as u64);

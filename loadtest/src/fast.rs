@@ -58,7 +58,8 @@ pub async fn resume(
 ) -> Result<(Stream, Result<u32, Failed>), Error> {
     let mut stream = login::connect_with_starttls(target).await?;
     let proof = client_proof(&token.secret, MECHANISM.binding(stream.channel_bindings()).unwrap_or_default());
-    let request = authenticate_element(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
+    let request =
+        authenticate_element(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
     let request = request.with_child(Element::new(ns::FAST, "fast")).with_child(resume.to_element());
     stream.send_raw(&[login::stream_header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
     match wait_for_success(&mut stream).await?.children().find_map(|child| Notice::read(child).ok().flatten()) {

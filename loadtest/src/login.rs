@@ -39,7 +39,11 @@ pub async fn log_in(
 ///
 /// # Errors
 /// As [`log_in`].
-pub async fn connect_and_authenticate(target: &Target, account: &Account, mechanism: Mechanism) -> Result<Stream, Error> {
+pub async fn connect_and_authenticate(
+    target: &Target,
+    account: &Account,
+    mechanism: Mechanism,
+) -> Result<Stream, Error> {
     let negotiation = async {
         let mut stream = connect(target).await?;
         authenticate(&mut stream, account, mechanism).await?;

@@ -16,24 +16,21 @@
 //! | [`recorder`], [`tally`] | counts and timings, per process and combined |
 //! | [`random`] | reproducible randomness |
 //! | [`process`], [`disks`] | resource usage: CPU, memory, context switches and disk writes |
-//! | [`report`], [`circumstances`] | human- and machine-readable results, and the conditions of the run |
+//! | [`report`], [`run_metadata`] | human- and machine-readable results, and the conditions of the run |
 //! | [`progress`] | a run's progress |
 //! | [`for_each`] | bounded concurrency |
 //! | [`runs`], [`page`], [`compare`] | reads, plots and compares the results of runs |
 //! | [`relay`] | a plain socket-to-socket relay, as a baseline |
 
 mod account;
-mod run_metadata;
 mod command;
 mod compare;
 mod contacts;
-mod workers;
 mod disks;
 mod error;
 mod fast;
 mod for_each;
 mod login;
-mod stream_management;
 mod order;
 mod page;
 mod pair;
@@ -44,11 +41,14 @@ mod random;
 mod recorder;
 mod relay;
 mod report;
+mod run_metadata;
 mod runs;
 mod schedule;
+mod stream_management;
 mod tally;
 mod target;
 mod ticker;
+mod workers;
 
 use std::process::ExitCode;
 

@@ -12,12 +12,12 @@ use tokio::time::timeout;
 use vesta_client::Stream;
 
 use crate::error::Error;
-use crate::stream_management::{self, AckCounter};
 use crate::order::SequenceTracker;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::schedule::PairSchedule;
+use crate::stream_management::{self, AckCounter};
 use crate::tally::Tally;
 
 /// How long to wait without receiving anything before the messages in flight count as lost.
@@ -102,8 +102,16 @@ impl Pair {
         let Shared { recorder, progress } = shared.clone();
         let (reader, order) = (ProbeReader::messages(), SequenceTracker::default());
         let (received, sent_us, counter) = (0, Vec::new(), None);
-        let incoming =
-            ReceivingEnd { stream: receiver, reader, order, received, sent_us, counter, recorder: recorder.clone(), progress };
+        let incoming = ReceivingEnd {
+            stream: receiver,
+            reader,
+            order,
+            received,
+            sent_us,
+            counter,
+            recorder: recorder.clone(),
+            progress,
+        };
         let (sent, bounced, bounce_reader, acks) = (0, 0, ProbeReader::messages(), None);
         Self { sender, incoming, writer, pacing, wake, recorder, sent, bounced, bounce_reader, acks }
     }

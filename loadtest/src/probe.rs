@@ -74,7 +74,11 @@ impl ProbeWriter {
 
     /// A writer of presence stanzas that are broadcast to all contacts.
     pub fn presences() -> Self {
-        Self { before_id: b"<presence id='".to_vec(), marker: STATUS_MARKER.clone(), suffix: b"</status></presence>".to_vec() }
+        Self {
+            before_id: b"<presence id='".to_vec(),
+            marker: STATUS_MARKER.clone(),
+            suffix: b"</status></presence>".to_vec(),
+        }
     }
 
     /// Appends one probe stanza to `out`.

@@ -124,7 +124,11 @@ fn usage(pid: u32) -> Result<Usage, Error> {
     // two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
-    Ok(Usage { user_s: seconds(11) + seconds(13), system_s: seconds(12) + seconds(14), context_switches: context_switches(pid)? })
+    Ok(Usage {
+        user_s: seconds(11) + seconds(13),
+        system_s: seconds(12) + seconds(14),
+        context_switches: context_switches(pid)?,
+    })
 }
 
 /// The context switches of all the process's live threads.
@@ -133,7 +137,9 @@ fn context_switches(pid: u32) -> Result<u64, Error> {
     let tasks = std::fs::read_dir(&path).map_err(Error::file(Path::new(&path)))?;
     // A thread may exit during the scan.
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("status")).ok());
-    Ok(texts.map(|text| field_value(&text, "voluntary_ctxt_switches:") + field_value(&text, "nonvoluntary_ctxt_switches:")).sum())
+    Ok(texts
+        .map(|text| field_value(&text, "voluntary_ctxt_switches:") + field_value(&text, "nonvoluntary_ctxt_switches:"))
+        .sum())
 }
 
 fn memory_bytes(pid: u32) -> Result<u64, Error> {

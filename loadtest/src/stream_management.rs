@@ -131,7 +131,8 @@ fn classify_tag(bytes: &[u8]) -> TagMatch {
         return TagMatch::AckRequest;
     }
     if bytes.starts_with(ACK_START) {
-        return memchr(b'>', bytes).map_or(TagMatch::Incomplete, |end| TagMatch::Ack(parse_handled_count(&bytes[..end])));
+        return memchr(b'>', bytes)
+            .map_or(TagMatch::Incomplete, |end| TagMatch::Ack(parse_handled_count(&bytes[..end])));
     }
     let is_prefix = [MESSAGE_END, REQUEST_START, ACK_START].iter().any(|whole| whole.starts_with(bytes));
     if is_prefix { TagMatch::Incomplete } else { TagMatch::Other }
@@ -151,7 +152,10 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     /// Runs `operation` on an established stream whose server sends `server_reply`. Returns its result and the text that it sent.
-    async fn run_with_server_reply<T>(server_reply: &str, operation: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>) -> (Result<T, Error>, String) {
+    async fn run_with_server_reply<T>(
+        server_reply: &str,
+        operation: impl AsyncFnOnce(&mut Stream) -> Result<T, Error>,
+    ) -> (Result<T, Error>, String) {
         let config = vesta_client::Config::new("juliet@localhost", "").expect("a JID");
         let (client, mut server) = tokio::io::duplex(4096);
         let mut stream = Stream::from_transport(client, &config);
@@ -179,7 +183,8 @@ mod tests {
     #[tokio::test]
     async fn resume_returns_the_handled_count_or_a_refusal() {
         let resume = async |stream: &mut Stream| resume(stream, "x", 7).await;
-        let (resumed, request) = run_with_server_reply("<resumed xmlns='urn:xmpp:sm:3' previd='x' h='3'/>", resume).await;
+        let (resumed, request) =
+            run_with_server_reply("<resumed xmlns='urn:xmpp:sm:3' previd='x' h='3'/>", resume).await;
         assert_eq!(request, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>");
         assert_eq!(resumed.expect("an answer"), Ok(3));
         let (refused, _) = run_with_server_reply("<failed xmlns='urn:xmpp:sm:3'/>", resume).await;

@@ -53,7 +53,7 @@ impl Tally {
     }
 }
 
-/// A histogram of microseconds up to 90 seconds, with three significant digits. It is serialized as pairs of a value and its count.
+/// A histogram of microseconds up to 100 seconds, with three significant digits. It is serialized as pairs of a value and its count.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
 pub struct Latencies(Histogram<u64>);

@@ -286,7 +286,8 @@ while True:
             echo(100).await;
             assert_eq!(network.dropped_packets(), 0, "small ones pass");
             let heal = async {
-                wait_for_evidence("a large packet is lost", async || (network.dropped_packets() > 0).then_some(())).await;
+                wait_for_evidence("a large packet is lost", async || (network.dropped_packets() > 0).then_some(()))
+                    .await;
                 network.heal();
             };
             tokio::join!(echo(1000), heal);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::deployment::free_address;
-use crate::process::{ProcessOptions, Process};
+use crate::process::{Process, ProcessOptions};
 use crate::{http, until};
 
 /// A running Prometheus.

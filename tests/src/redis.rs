@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 use crate::deployment::free_address;
 use crate::network::Host;
-use crate::process::{ProcessOptions, Process};
+use crate::process::{Process, ProcessOptions};
 use crate::until;
 
 /// A test's Redis server. It persists nothing, so a restart loses all data.

@@ -18,7 +18,8 @@ use crate::deployment;
 const SANDBOX_VARIABLE: &str = "VESTA_TEST_SANDBOX";
 
 /// The sandbox's init process. It reaps orphans and mounts a private directory for the names of network namespaces.
-const INIT_SCRIPT: &str = "mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && \"$@\" 2>&1; exit $?";
+const INIT_SCRIPT: &str =
+    "mkdir -p /run/netns && mount -t tmpfs none /run/netns && ip link set lo up && \"$@\" 2>&1; exit $?";
 
 /// Runs a test to completion in the sandbox.
 ///

@@ -11,7 +11,6 @@ use vesta_xmpp::{Envelope, IqType, StanzaType};
 
 use super::parse_mechanism;
 use crate::account::{self, Account};
-use crate::workers::{RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login;
@@ -19,6 +18,7 @@ use crate::process::Processes;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::{Target, TargetArguments};
+use crate::workers::{RunResults, Scenario, Worker};
 
 /// Arguments of the `accounts` command.
 #[derive(Debug, Args)]

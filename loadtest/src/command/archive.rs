@@ -23,7 +23,6 @@ use super::CommonArguments;
 use super::chat::accounts_of_pairs;
 use crate::account::Account;
 use crate::contacts::send_initial_presence;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -35,6 +34,7 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// How long the server may take for one page.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -97,7 +97,8 @@ impl Scenario for Archive {
             return Err(Error::Usage("the archive has too few messages for so many pages at each place".into()));
         }
         let (target, accounts) = self.common.load()?;
-        let (pair_accounts, progress) = (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+        let (pair_accounts, progress) =
+            (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
         let mut archives = Vec::new();
         for couple in pair_accounts.chunks_exact(2) {
             archives.push(self.open(&target, couple, &progress).await?);
@@ -107,7 +108,8 @@ impl Scenario for Archive {
         let recorder = Recorder::default();
         worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        progress.begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
+        progress
+            .begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
         for_each(archives, all, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress)).await?;
         worker.wait_at(Barrier::End).await?;
         Ok(recorder.take_tally())
@@ -128,7 +130,12 @@ impl Scenario for Archive {
 
 impl Archive {
     /// Opens the archive of the second account in `pair_accounts`, and fills it to the required size.
-    async fn open(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<OpenArchive, Error> {
+    async fn open(
+        &self,
+        target: &Target,
+        pair_accounts: &[Account],
+        progress: &Arc<Progress>,
+    ) -> Result<OpenArchive, Error> {
         // This session sends no presence, so it receives only responses to its own requests.
         let (mut stream, _) = log_in(target, &pair_accounts[1], self.common.mechanism, "reading").await?;
         let mut contents = scan_archive(&mut stream, progress).await?;
@@ -142,7 +149,10 @@ impl Archive {
             let got = format!("{} of {} messages", contents.messages, self.archived_messages);
             return Err(Error::Unexpected { expected: "an archive that keeps what was written", got });
         }
-        Ok(OpenArchive { stream, start_positions: contents.start_positions(self.pages as u64 * u64::from(self.page_messages)) })
+        Ok(OpenArchive {
+            stream,
+            start_positions: contents.start_positions(self.pages as u64 * u64::from(self.page_messages)),
+        })
     }
 
     /// Sends messages from the first account to the second until `progress` is complete.
@@ -206,7 +216,8 @@ impl ArchiveIndex {
     fn start_positions(&self, read_count: u64) -> [Position; 3] {
         let end = self.messages.saturating_sub(read_count);
         let last_within = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
-        [0, end / 2, end].map(|offset_max| last_within(offset_max).map_or(Position::First, |(_, position)| position.clone()))
+        [0, end / 2, end]
+            .map(|offset_max| last_within(offset_max).map_or(Position::First, |(_, position)| position.clone()))
     }
 }
 

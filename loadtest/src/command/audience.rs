@@ -134,7 +134,9 @@ impl Participant {
     /// Sends the messages in `due` that belong to this participant.
     async fn send_due(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
-        for number in due.iter().filter(|number| **number < self.scheduled && *number % self.speaker_count == self.index) {
+        for number in
+            due.iter().filter(|number| **number < self.scheduled && *number % self.speaker_count == self.index)
+        {
             self.writer.write(&mut out, Probe { number: *number, sent_us: self.recorder.now_us() });
         }
         if !out.is_empty() {

@@ -22,11 +22,9 @@ use vesta_client::Stream;
 use super::CommonArguments;
 use crate::account::Account;
 use crate::contacts::send_initial_presence;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::stream_management::enable;
 use crate::pair::{ACKNOWLEDGED, Pacing, Pair, Shared};
 use crate::probe::ProbeWriter;
 use crate::process::Processes;
@@ -34,9 +32,11 @@ use crate::recorder::Recorder;
 use crate::relay::{Hello, Side};
 use crate::report::Report;
 use crate::schedule::Schedule;
+use crate::stream_management::enable;
 use crate::tally::Tally;
 use crate::target::Target;
 use crate::ticker::Ticker;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The number of pairs that each process connects concurrently.
 const CONCURRENCY: usize = 16;
@@ -192,7 +192,11 @@ impl Chat {
         Ok(())
     }
 
-    async fn connect_all(&self, worker: &Worker, remote: Option<&(Target, Vec<Account>)>) -> Result<Vec<PairStreams>, Error> {
+    async fn connect_all(
+        &self,
+        worker: &Worker,
+        remote: Option<&(Target, Vec<Account>)>,
+    ) -> Result<Vec<PairStreams>, Error> {
         let numbers = worker.share.range(self.pairs);
         worker.progress.begin_stage("connecting pairs", numbers.len() as u64);
         if let Some(relay) = self.relay {
@@ -303,8 +307,9 @@ mod tests {
     fn each_pair_has_two_accounts_of_its_own() {
         let account = |name: &str| Account { name: name.into(), password: String::new(), salted: None };
         let accounts = ["a", "b", "c", "d", "e"].map(account);
-        let names =
-            |pairs| accounts_of_pairs(&accounts, pairs).map(|of| of.iter().map(|it| it.name.as_str()).collect::<String>());
+        let names = |pairs| {
+            accounts_of_pairs(&accounts, pairs).map(|of| of.iter().map(|it| it.name.as_str()).collect::<String>())
+        };
         assert_eq!(names(0..1).ok().as_deref(), Some("ab"));
         assert_eq!(names(1..2).ok().as_deref(), Some("cd"));
         assert!(names(1..3).is_err() && names(1..1).is_err());

@@ -7,12 +7,12 @@ use clap::Args;
 
 use super::chat::Chat;
 use crate::account;
-use crate::workers::{RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::process::Processes;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{RunResults, Scenario, Worker};
 
 /// Arguments of the `federation` command.
 #[derive(Debug, Args)]

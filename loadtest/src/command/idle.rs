@@ -8,13 +8,13 @@ use tokio::time::sleep;
 use vesta_client::Stream;
 
 use super::CommonArguments;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
 use crate::process::Processes;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `idle` command.
 #[derive(Debug, Args)]

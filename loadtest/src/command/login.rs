@@ -7,7 +7,6 @@ use vesta_client::Stream;
 
 use super::CommonArguments;
 use crate::account::Account;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -17,6 +16,7 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `login` command.
 #[derive(Debug, Args)]

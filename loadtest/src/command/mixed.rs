@@ -11,8 +11,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::CommonArguments;
 use super::login::log_out;
-use crate::contacts::{ContactGroups, ContactArguments, ROSTER_GET, User};
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
+use crate::contacts::{ContactArguments, ContactGroups, ROSTER_GET, User};
 use crate::error::Error;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
@@ -20,6 +19,7 @@ use crate::random::Random;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The size of a sent message, in bytes.
 const MESSAGE_BYTES: usize = 300;
@@ -149,9 +149,16 @@ struct SimulatedUser {
 }
 
 impl SimulatedUser {
-    fn new(user: User, groups: Arc<ContactGroups>, behavior: Behavior, mut random: Random, recorder: Arc<Recorder>) -> Self {
+    fn new(
+        user: User,
+        groups: Arc<ContactGroups>,
+        behavior: Behavior,
+        mut random: Random,
+        recorder: Arc<Recorder>,
+    ) -> Self {
         let is_idle = random.fraction() * 100.0 < f64::from(behavior.idle_percent);
-        let never = Behavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
+        let never =
+            Behavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
         Self {
             user,
             groups,

@@ -22,14 +22,14 @@ use clap::{Args, Parser, Subcommand};
 use vesta_xmpp::sasl::Mechanism;
 
 use crate::account::{self, Account};
-use crate::run_metadata::RunMetadata;
 use crate::compare;
-use crate::workers::{WorkerArguments, Scenario};
 use crate::error::Error;
 use crate::page;
 use crate::process::Processes;
 use crate::report::Report;
+use crate::run_metadata::RunMetadata;
 use crate::target::{Target, TargetArguments};
+use crate::workers::{Scenario, WorkerArguments};
 
 /// Generates load on an XMPP server and reports its resource use. Writes one line of JSON to standard output, and a readable summary to
 /// standard error.

@@ -13,20 +13,20 @@ use vesta_client::Stream;
 use super::CommonArguments;
 use super::chat::accounts_of_pairs;
 use crate::account::Account;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::stream_management::{self, AckCounter, enable};
 use crate::order::SequenceTracker;
 use crate::pair::ACKNOWLEDGED;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
-use crate::report::{ResourceCost, Report};
+use crate::report::{Report, ResourceCost};
+use crate::stream_management::{self, AckCounter, enable};
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The timeout for each read from the server.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
@@ -82,7 +82,8 @@ impl Scenario for Offline {
 
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
-        let (pair_accounts, progress) = (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+        let (pair_accounts, progress) =
+            (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
         let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
         progress.begin_stage("logging in", pair_accounts.len() as u64);
         let connect = |couple| self.connect(&context.target, couple);
@@ -90,9 +91,11 @@ impl Scenario for Offline {
         worker.wait_at(Barrier::Connected).await?;
         context.recorder.begin();
         // The progress display counts messages, so `for_each` counts pairs in a hidden one.
-        let (all, messages, hidden_progress) = (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
+        let (all, messages, hidden_progress) =
+            (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin_stage("writing", messages);
-        let recipients = for_each(senders, all, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
+        let recipients =
+            for_each(senders, all, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
         worker.wait_at(Barrier::Begin).await?;
         progress.begin_stage("fetching", messages);
         let fetch = |recipient| self.fetch(&context, recipient);

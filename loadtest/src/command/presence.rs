@@ -10,8 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::CommonArguments;
-use crate::contacts::{ContactGroups, ContactArguments, User};
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
+use crate::contacts::{ContactArguments, ContactGroups, User};
 use crate::error::Error;
 use crate::order::SequenceTracker;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
@@ -20,6 +19,7 @@ use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Presence in flight counts as lost after this long without incoming data.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
@@ -84,7 +84,12 @@ impl Scenario for Presence {
 }
 
 /// Runs `count` more rounds of presence changes.
-async fn run_rounds(members: Vec<Member>, count: u32, stage: &str, progress: &Arc<Progress>) -> Result<Vec<Member>, Error> {
+async fn run_rounds(
+    members: Vec<Member>,
+    count: u32,
+    stage: &str,
+    progress: &Arc<Progress>,
+) -> Result<Vec<Member>, Error> {
     progress.begin_stage(stage, members.iter().map(|member| member.contacts * u64::from(count)).sum());
     let mut tasks = JoinSet::new();
     for member in members {

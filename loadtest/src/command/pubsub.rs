@@ -8,8 +8,7 @@ use vesta_client::Stream;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::CommonArguments;
-use super::audience::{Participant, wait_for_stanza, tally_audience, exchange_messages};
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
+use super::audience::{Participant, exchange_messages, tally_audience, wait_for_stanza};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -18,6 +17,7 @@ use crate::process::Processes;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Concurrent logins.
 const CONCURRENCY: usize = 8;

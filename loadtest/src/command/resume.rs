@@ -15,18 +15,18 @@ use vesta_xmpp::{FullJid, PresenceType, StanzaType};
 use super::CommonArguments;
 use super::login::log_out;
 use crate::account::Account;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::fast;
 use crate::for_each::for_each;
 use crate::login::{connect_and_authenticate, log_in};
-use crate::stream_management;
 use crate::process::Processes;
 use crate::random::Random;
 use crate::recorder::Recorder;
 use crate::report::Report;
+use crate::stream_management;
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The timeout for each wait on the server while sessions are established.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -82,7 +82,10 @@ impl Scenario for Resume {
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (_, accounts) = self.common.load()?;
         let numbers = worker.share.range(self.sessions.unwrap_or(accounts.len()));
-        let context = ResumeContext { accounts, targets: self.common.target.per_server().map(Target::new).collect::<Result<_, _>>()? };
+        let context = ResumeContext {
+            accounts,
+            targets: self.common.target.per_server().map(Target::new).collect::<Result<_, _>>()?,
+        };
         let (progress, recorder) = (worker.progress.clone(), Recorder::default());
         progress.begin_stage("logging in", numbers.len() as u64);
         let open = |number| self.open_session(&context, number);
@@ -148,7 +151,8 @@ impl Resume {
         };
         stream.send_raw(b"<presence/>").await?;
         let handled = stanzas_until_presence(&mut stream, &jid).await?;
-        let token = if self.fast { Some(fast::get_token(context.target(number), account, number).await?) } else { None };
+        let token =
+            if self.fast { Some(fast::get_token(context.target(number), account, number).await?) } else { None };
         Ok((Session { number, id, sent: 1, handled, token }, stream))
     }
 
@@ -164,7 +168,8 @@ impl Resume {
                 resumed.await.map_err(|_| Error::TimedOut("a resumption"))??
             }
             None => {
-                let mut stream = connect_and_authenticate(context.target(number + 1), account, self.common.mechanism).await?;
+                let mut stream =
+                    connect_and_authenticate(context.target(number + 1), account, self.common.mechanism).await?;
                 let outcome = stream_management::resume(&mut stream, id, *handled).await?;
                 (stream, outcome)
             }

@@ -18,10 +18,9 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::{BareJid, Envelope, Flags, IqType, MessageType, PresenceType, StanzaType};
 
 use super::CommonArguments;
-use super::audience::{Participant, wait_for_stanza, tally_audience, exchange_messages};
+use super::audience::{Participant, exchange_messages, tally_audience, wait_for_stanza};
 use super::offline::with_phase;
 use crate::account::Account;
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
@@ -32,6 +31,7 @@ use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The number of rooms that each process fills concurrently, and of occupants that join one room concurrently.
 const CONCURRENCY: usize = 8;

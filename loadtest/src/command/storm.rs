@@ -14,14 +14,14 @@ use vesta_xmpp::{BareJid, Envelope, IqType, PresenceType, StanzaType};
 
 use super::CommonArguments;
 use super::login::log_out;
-use crate::contacts::{ContactGroups, ContactArguments, ROSTER_GET, User};
-use crate::workers::{Barrier, RunResults, Scenario, Worker};
+use crate::contacts::{ContactArguments, ContactGroups, ROSTER_GET, User};
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::process::Processes;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// How long a user waits for contacts' presence without receiving anything.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
@@ -94,7 +94,11 @@ impl Scenario for Storm {
 }
 
 /// Logs in and waits for the contacts' presence. Also returns the number of contacts that were not seen.
-async fn log_in_and_await_contacts(groups: Arc<ContactGroups>, number: usize, permits: Arc<Semaphore>) -> Result<(User, usize), Error> {
+async fn log_in_and_await_contacts(
+    groups: Arc<ContactGroups>,
+    number: usize,
+    permits: Arc<Semaphore>,
+) -> Result<(User, usize), Error> {
     let others = groups.group_of(number).filter(|other| *other != number);
     let mut missing = others.map(|other| groups.jid(other)).collect::<Result<HashSet<_>, _>>()?;
     let permit = permits.acquire().await;

@@ -48,7 +48,8 @@ impl Display for BarChart {
 
 impl Bar {
     fn write(&self, out: &mut fmt::Formatter<'_>, scale: &Scale, top: f64) -> fmt::Result {
-        let [begin, end, min, max] = [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.coordinate(it));
+        let [begin, end, min, max] =
+            [0.0, self.value.median, self.value.min, self.value.max].map(|it| scale.coordinate(it));
         let (text, bar, middle) = (top + 14.0, top + 20.0, top + 29.0);
         // A zero-length bar stays visible.
         let width = (end - begin).max(1.0);

@@ -1,7 +1,7 @@
 //! Builds the charts of one scenario: cost, latency percentiles and throughput.
 
 use super::bars::{Bar, BarChart};
-use super::chart::{X_RANGE, Axis, Chart, Line, Y_RANGE};
+use super::chart::{Axis, Chart, Line, X_RANGE, Y_RANGE};
 use super::latency::{self, PERCENTILES};
 use super::scale::Scale;
 use crate::runs::{Group, Series, figure};

@@ -9,7 +9,8 @@ pub fn environments(groups: &[Group]) -> Table {
     const TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
     let rows = labels(groups).into_iter().map(|label| {
         let series: Vec<&Series> = all_series(groups).filter(|series| series.label == label).collect();
-        let mut cells: Vec<Cell> = FIELDS.iter().map(|name| Cell::new(distinct_values(&series, name).join("; "))).collect();
+        let mut cells: Vec<Cell> =
+            FIELDS.iter().map(|name| Cell::new(distinct_values(&series, name).join("; "))).collect();
         cells.push(Cell::new(time_range(distinct_values(&series, "started"))));
         (Cell::new(label), cells)
     });

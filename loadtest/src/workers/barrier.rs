@@ -45,7 +45,13 @@ impl UsageReading {
             Barrier::Connected | Barrier::Begin | Barrier::End => 0,
         };
         let (server, generator) = (processes.usage()?, Processes::current().usage()?);
-        Ok(Self { taken_at: Instant::now(), server, generator, memory_bytes, disk_written_bytes: disks::written_bytes() })
+        Ok(Self {
+            taken_at: Instant::now(),
+            server,
+            generator,
+            memory_bytes,
+            disk_written_bytes: disks::written_bytes(),
+        })
     }
 }
 

@@ -12,8 +12,8 @@
 //! | `coordinator` | starts the workers, waits for them and sums their tallies |
 //! | `protocol` | the protocol between coordinator and workers |
 
-mod coordinator;
 mod barrier;
+mod coordinator;
 mod protocol;
 mod share;
 mod worker;

@@ -41,7 +41,9 @@ mod tests {
         tally.add("lost", 2);
         tally.latencies.record(1234);
         let snapshot = Snapshot { stage: "logging in".into(), done: 3, of: 9 };
-        for line in [WorkerMessage::Progress(snapshot), WorkerMessage::Gate(Barrier::Begin), WorkerMessage::Tally(tally)] {
+        for line in
+            [WorkerMessage::Progress(snapshot), WorkerMessage::Gate(Barrier::Begin), WorkerMessage::Tally(tally)]
+        {
             let text = line.to_json();
             assert!(!text.contains('\n'));
             assert_eq!(WorkerMessage::parse(&text), Some(line));

@@ -30,7 +30,9 @@ impl FromStr for Share {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let numbers = text.split_once('/').and_then(|(index, share_count)| Some((index.parse().ok()?, share_count.parse().ok()?)));
+        let numbers = text
+            .split_once('/')
+            .and_then(|(index, share_count)| Some((index.parse().ok()?, share_count.parse().ok()?)));
         match numbers {
             Some((index, share_count)) if index < share_count => Ok(Self { index, share_count }),
             _ => Err("a part is written INDEX/OF"),
@@ -45,7 +47,8 @@ mod tests {
     #[test]
     fn shares_partition_the_range_evenly() {
         for share_count in 1..9 {
-            let parts: Vec<Share> = (0..share_count).map(|index| format!("{index}/{share_count}").parse().expect("a part")).collect();
+            let parts: Vec<Share> =
+                (0..share_count).map(|index| format!("{index}/{share_count}").parse().expect("a part")).collect();
             for total in [0, 1, 7, 8, 100_000] {
                 let mut next = 0;
                 for part in &parts {

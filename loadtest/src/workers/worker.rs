@@ -77,7 +77,11 @@ pub(super) fn run_coordinated(scenario: &impl Scenario, share: Share) -> Result<
     Ok(())
 }
 
-fn run_worker(scenario: &impl Scenario, worker: &mut Worker, on_progress: impl FnMut(progress::Snapshot)) -> Result<Tally, Error> {
+fn run_worker(
+    scenario: &impl Scenario,
+    worker: &mut Worker,
+    on_progress: impl FnMut(progress::Snapshot),
+) -> Result<Tally, Error> {
     // A single thread costs less than several, and leaves the other cores to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let progress = worker.progress.clone();

@@ -11,7 +11,7 @@ use vesta_xmpp::{BareJid, Element, Secret};
 
 use crate::error::{ErrorKind, Result, missing};
 use crate::nodes::{Nodes, Warning};
-use crate::settings::{Configuration, AppliedSettings};
+use crate::settings::{AppliedSettings, Configuration};
 
 /// The settings of the administration layer.
 #[derive(Clone, Debug, Default)]

@@ -23,7 +23,9 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
         let is_outside_localpart = |it: char| it.is_whitespace() || "\"&'/:<>@".contains(it);
         let candidate = text[..at].rsplit(is_outside_localpart).next().unwrap_or_default();
         let (first, end) = (at - candidate.len(), at + 1 + domain.len());
-        let starts = [first].into_iter().chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));
+        let starts = [first]
+            .into_iter()
+            .chain(candidate.match_indices(LEADING_PUNCTUATION).map(|(offset, _)| first + offset + 1));
         let earliest = found.last().map_or(0, |last| last.end).max(at.saturating_sub(LOCALPART_BYTES_MAX));
         let start = starts
             .filter(|start| *start >= earliest && !text[..*start].ends_with(PSEUDONYM_PREFIX))

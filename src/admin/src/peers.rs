@@ -44,7 +44,9 @@ impl Admin {
 
     async fn answer_locally(&self, request: Request) -> Result<Value> {
         Ok(match request {
-            Request::Sessions { filter, from, limit } => json!(sessions::local_session_page(self, &filter, &from, limit)),
+            Request::Sessions { filter, from, limit } => {
+                json!(sessions::local_session_page(self, &filter, &from, limit))
+            }
             Request::CountSessions(filter) => json!(sessions::local_count(self, &filter)),
             Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
             Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
@@ -74,6 +76,8 @@ impl Handler for Admin {
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
             .then(|| entries.iter().filter_map(Entry::for_managers).collect());
-        json!(Directive { settings_hash, settings, order: self.nodes.receive_report(manager, report) }).to_string().into()
+        json!(Directive { settings_hash, settings, order: self.nodes.receive_report(manager, report) })
+            .to_string()
+            .into()
     }
 }

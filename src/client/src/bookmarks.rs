@@ -66,7 +66,11 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn bookmarks(&self) -> Result<Vec<Bookmark>, Error> {
-        Ok(not_found_as_none(self.personal_node(NODE).items(None).await)?.iter().flatten().filter_map(Bookmark::parse).collect())
+        Ok(not_found_as_none(self.personal_node(NODE).items(None).await)?
+            .iter()
+            .flatten()
+            .filter_map(Bookmark::parse)
+            .collect())
     }
 
     /// Adds or replaces a bookmark.

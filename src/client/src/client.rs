@@ -19,7 +19,7 @@ use crate::extension::Registry;
 use crate::management::StreamManagement;
 use crate::pending::{IqResponse, PendingRequests};
 use crate::rooms::Rooms;
-use crate::stream::{SessionStart, Established, Stream};
+use crate::stream::{Established, SessionStart, Stream};
 use crate::tls::TlsInfo;
 use crate::{Error, random, stanza};
 
@@ -158,7 +158,12 @@ impl Client {
         self.round_trip(iq, results_max, self.timeouts.request).await
     }
 
-    async fn round_trip(&self, mut iq: Envelope, results_max: usize, time_limit: Duration) -> Result<IqResponse, Error> {
+    async fn round_trip(
+        &self,
+        mut iq: Envelope,
+        results_max: usize,
+        time_limit: Duration,
+    ) -> Result<IqResponse, Error> {
         if iq.id.is_none() {
             iq.id = Some(random::id().into());
         }
@@ -191,7 +196,12 @@ impl Client {
         self.send_iq(IqType::Set, to, payload).await
     }
 
-    pub(crate) async fn send_iq(&self, kind: IqType, to: Option<Jid>, payload: &Element) -> Result<Option<Element>, Error> {
+    pub(crate) async fn send_iq(
+        &self,
+        kind: IqType,
+        to: Option<Jid>,
+        payload: &Element,
+    ) -> Result<Option<Element>, Error> {
         let mut iq = Envelope::iq(kind, &random::id(), Some(payload));
         iq.to = to;
         Ok(self.request(iq, self.timeouts.request).await?.payload_element()?)

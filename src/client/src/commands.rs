@@ -59,8 +59,11 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn execute(&self, responder: impl Into<Jid>, node: &str) -> Result<Stage, Error> {
-        self.run_stage(responder.into(), Command { node: node.into(), action: Some(Action::Execute), ..Command::default() })
-            .await
+        self.run_stage(
+            responder.into(),
+            Command { node: node.into(), action: Some(Action::Execute), ..Command::default() },
+        )
+        .await
     }
 
     async fn run_stage(&self, responder: Jid, command: Command) -> Result<Stage, Error> {
@@ -88,7 +91,10 @@ impl Stage {
     /// As [`Client::set`].
     pub async fn act(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
         self.client
-            .run_stage(self.responder.clone(), Command { action: Some(action), status: None, form, ..self.command.clone() })
+            .run_stage(
+                self.responder.clone(),
+                Command { action: Some(action), status: None, form, ..self.command.clone() },
+            )
             .await
     }
 }

@@ -118,7 +118,11 @@ impl Connection {
     }
 
     /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all others fail.
-    async fn reconnect(&mut self, mut error: Error, unresponsive: Option<Endpoint>) -> Result<(Stream, SessionStart), ConnectionEnd> {
+    async fn reconnect(
+        &mut self,
+        mut error: Error,
+        unresponsive: Option<Endpoint>,
+    ) -> Result<(Stream, SessionStart), ConnectionEnd> {
         if self.config.reconnect.is_some() && error.is_transient() {
             self.undelivered.push_back(Event::Disconnected(error.clone()));
         }
@@ -186,7 +190,9 @@ impl Connection {
         match report_end {
             ConnectionEnd::Lost(reason) => self.undelivered.push_back(Event::Ended { reason, unacknowledged }),
             ConnectionEnd::ClosedByApplication if unacknowledged.is_empty() => {}
-            ConnectionEnd::ClosedByApplication => self.undelivered.push_back(Event::Ended { reason: Error::Closed, unacknowledged }),
+            ConnectionEnd::ClosedByApplication => {
+                self.undelivered.push_back(Event::Ended { reason: Error::Closed, unacknowledged })
+            }
         }
         self.flush_events();
         while let Some(event) = self.undelivered.pop_front() {

@@ -72,7 +72,8 @@ pub fn verification_hash(info: &Info) -> String {
             it.name.as_deref().unwrap_or_default()
         )
     };
-    let mut text = join_sorted(info.identities.iter().map(identity).collect()) + &join_sorted(info.features.iter().collect());
+    let mut text =
+        join_sorted(info.identities.iter().map(identity).collect()) + &join_sorted(info.features.iter().collect());
     let mut forms: Vec<_> = info.forms.iter().filter_map(|it| Some((it.form_type()?, it))).collect();
     forms.sort_by_key(|(form_type, _)| *form_type);
     for (form_type, form) in forms {
@@ -83,7 +84,9 @@ pub fn verification_hash(info: &Info) -> String {
             .collect();
         fields.sort();
         text += &join_sorted(vec![form_type]);
-        text.extend(fields.into_iter().map(|(name, values)| join_sorted(vec![name]) + &join_sorted(values.iter().collect())));
+        text.extend(
+            fields.into_iter().map(|(name, values)| join_sorted(vec![name]) + &join_sorted(values.iter().collect())),
+        );
     }
     encode_base64(&Hash::Sha1.of(text.as_bytes()))
 }
@@ -92,7 +95,8 @@ impl Client {
     /// Adds features to the client's disco info. From the first call on, the library answers discovery requests and adds capabilities to
     /// presence. Call it before [`Client::set_presence`], or send presence again. The feature `NODE+notify` subscribes to a PEP node.
     pub fn advertise<T: Into<String>>(&self, features: impl IntoIterator<Item = T>) {
-        lock(&self.registry.discovery).update_own_info(|info| info.features.extend(features.into_iter().map(Into::into)));
+        lock(&self.registry.discovery)
+            .update_own_info(|info| info.features.extend(features.into_iter().map(Into::into)));
     }
 
     /// Sets the identity in the client's disco info. Default: `client/bot`.
@@ -106,7 +110,9 @@ impl Client {
     /// As [`Client::get`].
     pub async fn info(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
         Ok(Info::parse(
-            &self.fetch(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node)).await?,
+            &self
+                .fetch(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node))
+                .await?,
         )?)
     }
 
@@ -116,7 +122,9 @@ impl Client {
     /// As [`Client::get`].
     pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
         Ok(Items::parse(
-            &self.fetch(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node)).await?,
+            &self
+                .fetch(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node))
+                .await?,
         )?
         .items)
     }

@@ -9,7 +9,8 @@ use vesta_xmpp::{BareJid, Element, Envelope, FullJid, Jid, StanzaError};
 
 use crate::{Error, RoomEvent};
 
-/// An incoming stanza or a change in the connection's state.
+/// An unparsed incoming stanza or a change in the connection's state. This enum cannot grow, so new programs should use
+/// [`ClientEvent`](crate::ClientEvent).
 #[derive(Debug)]
 pub enum Event {
     /// A message of any type arrived.
@@ -135,7 +136,7 @@ impl Drop for IqRequest {
 pub struct Events(pub(crate) mpsc::Receiver<Box<Event>>);
 
 impl Events {
-    /// Returns the next event, or `None` once the client has ended. Cancel safe.
+    /// Like [`Events::recv`], but leaves stanzas unparsed.
     pub async fn next(&mut self) -> Option<Event> {
         self.0.recv().await.map(|event| *event)
     }

@@ -191,7 +191,8 @@ impl<T: Send + 'static> Subscription<T> {
     ) -> Self {
         Self::with_echo_flag(
             client,
-            observe.map(|observe| move |stanza: &Envelope, _: bool, feed: &SubscriptionSender<T>| observe(stanza, feed)),
+            observe
+                .map(|observe| move |stanza: &Envelope, _: bool, feed: &SubscriptionSender<T>| observe(stanza, feed)),
             take,
         )
     }
@@ -218,7 +219,10 @@ impl<T: Send + 'static> Subscription<T> {
         }
     }
 
-    pub(crate) fn observing(client: &Client, observe: impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static) -> Self {
+    pub(crate) fn observing(
+        client: &Client,
+        observe: impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static,
+    ) -> Self {
         Self::new(client, Some(observe), None::<fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest>>)
     }
 
@@ -296,16 +300,19 @@ impl Client {
         H: Fn(Envelope, P) -> F,
         F: Future<Output = Result<Option<R>, StanzaError>>,
     {
-        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(CONCURRENT_REQUESTS_MAX, move |request| {
-            let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
-            let answer = payload.map(|payload| handler(request.stanza().clone(), payload));
-            async move {
-                match async { answer?.await }.await {
-                    Ok(result) => request.answer(result.map(|it| it.to_element()).as_ref()),
-                    Err(error) => request.refuse(&error),
+        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(
+            CONCURRENT_REQUESTS_MAX,
+            move |request| {
+                let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
+                let answer = payload.map(|payload| handler(request.stanza().clone(), payload));
+                async move {
+                    match async { answer?.await }.await {
+                        Ok(result) => request.answer(result.map(|it| it.to_element()).as_ref()),
+                        Err(error) => request.refuse(&error),
+                    }
                 }
-            }
-        })
+            },
+        )
     }
 
     /// Sends an IQ with an application-defined payload, and parses the result's payload as `R`.

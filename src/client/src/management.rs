@@ -13,7 +13,7 @@
 
 use std::collections::VecDeque;
 
-use vesta_xmpp::management::{Command, Counters, Failed, Notice, HandledCountTooHigh};
+use vesta_xmpp::management::{Command, Counters, Failed, HandledCountTooHigh, Notice};
 use vesta_xmpp::negotiation::initiating::Resumption;
 use vesta_xmpp::{Element, Envelope, StanzaType};
 

@@ -56,7 +56,8 @@ impl PendingRequests {
     pub(crate) fn resolve(&mut self, answer: Envelope, own_jid: &FullJid) {
         let Some(id) = answer.id.clone() else { return };
         let from = answer.from.as_ref();
-        let expected = self.requests.get(&id).is_some_and(|request| is_from_recipient(request.to.as_ref(), from, own_jid));
+        let expected =
+            self.requests.get(&id).is_some_and(|request| is_from_recipient(request.to.as_ref(), from, own_jid));
         if !expected {
             tracing::debug!(id = &*id, "dropping an unsolicited IQ response");
             return;
@@ -68,9 +69,16 @@ impl PendingRequests {
     }
 
     /// Adds an archive result to its request. Returns `false` if it is unsolicited, from the wrong sender, or over the request's limit.
-    pub(crate) fn collect_archive_result(&mut self, from: Option<&Jid>, result: ArchiveResult, own_jid: &FullJid) -> bool {
+    pub(crate) fn collect_archive_result(
+        &mut self,
+        from: Option<&Jid>,
+        result: ArchiveResult,
+        own_jid: &FullJid,
+    ) -> bool {
         let request = result.query_id.as_deref().and_then(|id| self.requests.get_mut(id));
-        let Some(request) = request.filter(|request| is_from_recipient(request.to.as_ref(), from, own_jid)) else { return false };
+        let Some(request) = request.filter(|request| is_from_recipient(request.to.as_ref(), from, own_jid)) else {
+            return false;
+        };
         let has_capacity = request.results.len() < request.results_max;
         if has_capacity {
             request.results.push(result);
@@ -96,7 +104,9 @@ fn is_from_recipient(to: Option<&Jid>, from: Option<&Jid>, own_jid: &FullJid) ->
     match from {
         None => to_account,
         Some(from) if to_account => {
-            from == &**own_jid || from.as_str() == own_jid.bare_str() || (from.is_domain() && from.domain() == own_jid.domain())
+            from == &**own_jid
+                || from.as_str() == own_jid.bare_str()
+                || (from.is_domain() && from.domain() == own_jid.domain())
         }
         Some(from) => Some(from) == to,
     }

@@ -48,15 +48,17 @@ impl Client {
     /// # Errors
     /// As [`Client::get`], or the image does not have its announced hash.
     pub async fn avatar(&self, account: &BareJid) -> Result<Option<Avatar>, Error> {
-        let metadata =
-            not_found_as_none(self.node(account.clone(), AVATAR_NODE).items(Some(1)).await)?.and_then(|mut items| items.pop()?.payload);
+        let metadata = not_found_as_none(self.node(account.clone(), AVATAR_NODE).items(Some(1)).await)?
+            .and_then(|mut items| items.pop()?.payload);
         let Some(info) =
             metadata.iter().flat_map(Element::children).find(|it| it.name() == "info" && it.attribute("url").is_none())
         else {
             return Ok(None);
         };
         let id = info.attribute("id").unwrap_or_default();
-        let Some(data) = self.node(account.clone(), DATA).item(id).await?.and_then(|it| it.payload) else { return Ok(None) };
+        let Some(data) = self.node(account.clone(), DATA).item(id).await?.and_then(|it| it.payload) else {
+            return Ok(None);
+        };
         let bytes = decode_base64(&data.text()).filter(|it| hex(&Hash::Sha1.of(it)).eq_ignore_ascii_case(id));
         let bytes = bytes.ok_or_else(|| Error::Malformed("the avatar does not match its hash".into()))?;
         Ok(Some(Avatar { media_type: info.attribute("type").unwrap_or_default().into(), bytes }))
@@ -67,7 +69,8 @@ impl Client {
     /// # Errors
     /// As [`Client::get`]. Some servers return an error if another account has no vCard.
     pub async fn vcard(&self, account: &BareJid) -> Result<VCard, Error> {
-        let card = not_found_as_none(self.get(Some(account.clone().into()), VCard::empty().as_element()).await)?.flatten();
+        let card =
+            not_found_as_none(self.get(Some(account.clone().into()), VCard::empty().as_element()).await)?.flatten();
         Ok(card.map_or_else(|| Ok(VCard::empty()), VCard::parse)?)
     }
 

@@ -115,8 +115,14 @@ impl Node {
     }
 
     /// Sends a pubsub request, and returns the first child of the result's `<pubsub/>` that is not paging information.
-    async fn send_iq(&self, kind: IqType, operation_element: Element, extra: Option<Element>) -> Result<Option<Element>, Error> {
-        let request = Element::new(operation_element.namespace(), "pubsub").with_child(operation_element).with_children(extra);
+    async fn send_iq(
+        &self,
+        kind: IqType,
+        operation_element: Element,
+        extra: Option<Element>,
+    ) -> Result<Option<Element>, Error> {
+        let request =
+            Element::new(operation_element.namespace(), "pubsub").with_child(operation_element).with_children(extra);
         Ok(self
             .client
             .send_iq(kind, self.service.clone(), &request)
@@ -148,7 +154,8 @@ impl Node {
 
     /// Changes options of the node's configuration.
     pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
-        self.send_set(self.operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options))).await
+        self.send_set(self.operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options)))
+            .await
     }
 
     /// Publishes an item, and returns its id. It replaces an item with the same id.
@@ -178,13 +185,18 @@ impl Node {
 
     /// Fetches all items, or only the `newest` ones.
     pub async fn items(&self, newest: Option<u32>) -> Result<Vec<Item>, Error> {
-        self.fetch_items(self.operation(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string()))).await
+        self.fetch_items(
+            self.operation(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string())),
+        )
+        .await
     }
 
     /// Fetches the item with this id.
     pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
         Ok(self
-            .fetch_items(self.operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)))
+            .fetch_items(
+                self.operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
+            )
             .await?
             .pop())
     }
@@ -202,7 +214,11 @@ impl Node {
     /// Subscribes the account to the node. Returns `false` if an owner must approve first. Items arrive through [`Client::notifications`].
     pub async fn subscribe(&self) -> Result<bool, Error> {
         let answer = self
-            .send_iq(IqType::Set, self.operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()), None)
+            .send_iq(
+                IqType::Set,
+                self.operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()),
+                None,
+            )
             .await?;
         Ok(answer.is_none_or(|it| it.attribute("subscription") != Some("pending")))
     }

@@ -199,7 +199,11 @@ impl Stream {
         self.negotiate_with_timeout(config, None).await?.into_established()
     }
 
-    async fn negotiate_with_timeout(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
+    async fn negotiate_with_timeout(
+        &mut self,
+        config: &Config,
+        resumption: Option<Resumption>,
+    ) -> Result<SessionStart, Error> {
         let negotiation = self.log_in(config, resumption);
         timeout(config.timeouts.negotiate, negotiation).await.map_err(|_| Error::TimedOut("the login"))?
     }

@@ -136,7 +136,7 @@ impl Acme {
 
     /// Orders a certificate unless another manager does. Returns whether a new one is stored.
     async fn renew(&self, name: &str) -> bool {
-        // If the routers are unreachable, `load` has reported that.
+        // If the routers are unreachable, `load_certificate` has reported that.
         if SharedState::new(&self.shared).try_lease(&self.config.key("lease", name), LEASE_DURATION).await != Ok(true) {
             return false;
         }

@@ -54,7 +54,8 @@ impl Budgets {
         let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {
             stream_window: stream_window as u32,
-            anonymous_connections: memory.map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
+            anonymous_connections: memory
+                .map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
             handshakes: Pool::new(shared_by(4, limits.concurrent_logins_max.max(1) as u64)),
             small_requests: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
             large_requests: Pool::new(Budget {

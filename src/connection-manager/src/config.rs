@@ -65,7 +65,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// A configuration with the default ports and limits, TLS data under `data`, and a router in the same process.
+    /// A configuration with the default ports and limits, TLS data under `directory`, and a router in the same process.
     pub fn new(hosts: Vec<String>, directory: PathBuf) -> Self {
         let any = |port| {
             vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)), SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))]

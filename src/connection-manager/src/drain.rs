@@ -61,7 +61,11 @@ impl Schedule {
     fn new(timing: &DrainTiming, now: Instant) -> Self {
         let accept_until = now + timing.delay.min(timing.timeout / 2);
         let resume_deadline = now + timing.timeout.mul_f64(1.0 - RESERVE_FRACTION);
-        Self { accept_until, wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / WAVES, resume_deadline }
+        Self {
+            accept_until,
+            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / WAVES,
+            resume_deadline,
+        }
     }
 }
 

@@ -40,7 +40,9 @@ pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: Cancell
         }
         let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.since) >= time_limit;
         // Mark the shards first, because a disconnected client may reconnect immediately.
-        shared.uplink.set_unreachable_shards(leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect());
+        shared.uplink.set_unreachable_shards(
+            leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect(),
+        );
         let mut asked = 0;
         for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
             asked += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);

@@ -24,6 +24,7 @@ pub mod config;
 mod connection;
 mod control;
 mod drain;
+mod leaderless;
 mod listener;
 mod manager;
 pub mod metrics;
@@ -31,7 +32,6 @@ pub mod peers;
 mod random;
 pub mod reputation;
 mod shared_state;
-mod leaderless;
 mod sweeper;
 #[cfg(test)]
 mod tests;

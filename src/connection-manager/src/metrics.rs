@@ -115,7 +115,7 @@ pub enum LimitLabel {
     ConnectionRate,
     /// The address is banned.
     Banned,
-    /// The authentication timeout, or the byte limit before authentication.
+    /// The byte limit before authentication.
     Authentication,
     /// The TLS handshake timeout.
     Handshake,

@@ -40,7 +40,10 @@ impl<'a> SharedState<'a> {
     }
 
     async fn call(self, key: &str, request: Element) -> Result<Option<Element>, StanzaError> {
-        self.shared.uplink.call_service((Some(&localpart(key)), SUBDOMAIN, &self.shared.offer().hosts[0]), &request).await
+        self.shared
+            .uplink
+            .call_service((Some(&localpart(key)), SUBDOMAIN, &self.shared.offer().hosts[0]), &request)
+            .await
     }
 }
 

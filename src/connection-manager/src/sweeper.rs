@@ -12,7 +12,7 @@ use crate::clock::seconds;
 use crate::config::LivenessConfig;
 use crate::connection::Shared;
 use crate::metrics::{CLIENT_OUTPUT, CLIENT_WINDOW, LimitLabel};
-use crate::uplink::session::{Session, QueueSizes};
+use crate::uplink::session::{QueueSizes, Session};
 use crate::uplink::window;
 
 /// Sweeps all sessions periodically until `stop`.

@@ -12,12 +12,14 @@
 //! | `engine` | the event loop, which dispatches an account's events | [`engine`] |
 //! | `rfc6121` | routing, presence, rosters, accounts and logins | [`admin_requests`], [`grants`], [`login`] |
 //! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`http`], [`roster`] |
-//! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`], [`log`], [`writes`], [`recent`], [`archive_ids`] |
+//! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`] |
+//! | | the data of stored messages | [`message_store`], [`writes`], [`dedup`], [`archive_ids`] |
 //!
 //! The feature `testing` adds an in-memory test environment and transcript tests.
 
 mod api;
 mod data;
+mod deprecated;
 pub mod engine;
 mod rfc6121;
 #[cfg(any(test, feature = "testing"))]
@@ -31,8 +33,10 @@ pub use data::ports::Ports;
 pub use data::session::{Session, SessionChange, SessionKey, Slot};
 pub use data::store::{Fence, Store, StoreError};
 pub use data::time::Timestamp;
+#[allow(deprecated)]
+pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
-pub use data::{archive_ids, extension, host, message_store, ports, dedup, session, store, writes};
+pub use data::{archive_ids, dedup, extension, host, message_store, ports, session, store, writes};
 pub use engine::{Engine, Settings};
 pub use login::verify_password;
 pub use rfc6121::accounts::{admin_requests, grants};
@@ -54,3 +58,11 @@ pub mod roster {
     pub use crate::api::groups::{Group, GroupSource};
     pub use crate::data::roster::{Roster, RosterItem, Subscription};
 }
+
+/// The former name of [`message_store`].
+#[deprecated(note = "renamed to `message_store`")]
+pub use data::message_store as log;
+
+/// The former name of [`dedup`].
+#[deprecated(note = "renamed to `dedup`")]
+pub use data::dedup as recent;

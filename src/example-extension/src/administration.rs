@@ -77,6 +77,8 @@ struct Drafts;
 impl PersonalData for Drafts {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let Some(draft) = database.data(account, DRAFT).await? else { return Ok(()) };
-        export.add(ExportPart::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft)))).await
+        export
+            .add(ExportPart::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft))))
+            .await
     }
 }

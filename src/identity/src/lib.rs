@@ -82,7 +82,8 @@ fn account_from_username(name: &str, host: &str) -> Option<BareJid> {
 mod tests {
     #[test]
     fn a_user_name_differs_from_its_localpart_only_in_case() {
-        let local = |name| super::account_from_username(name, "example.com").and_then(|it| it.local().map(str::to_owned));
+        let local =
+            |name| super::account_from_username(name, "example.com").and_then(|it| it.local().map(str::to_owned));
         for (name, expected) in [("ann", "ann"), ("Ann.Müller", "ann.müller"), ("ИВАН", "иван"), ("太郎", "太郎")]
         {
             assert_eq!(local(name).as_deref(), Some(expected));

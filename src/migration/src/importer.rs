@@ -127,8 +127,12 @@ impl Importer {
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
             room_key = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let writer = runtime.block_on(store.import_writer(options.source.clone(), options.now))?;
-            let writing =
-                BatchWriter { runtime: runtime.clone(), writer, report: Report::default(), rejected: Default::default() };
+            let writing = BatchWriter {
+                runtime: runtime.clone(),
+                writer,
+                report: Report::default(),
+                rejected: Default::default(),
+            };
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || writing.run(batches))));
         }
@@ -154,7 +158,9 @@ impl Importer {
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
             Some(AccountState::Importing | AccountState::Skipped) => Some("the input has it more than once"),
-            Some(AccountState::BeingRemoved) => Some("its removal is not complete; run the import again in a few minutes"),
+            Some(AccountState::BeingRemoved) => {
+                Some("its removal is not complete; run the import again in a few minutes")
+            }
             _ if self.options.overwrite => None,
             Some(AccountState::Exists) => Some("already there; --overwrite replaces it"),
             Some(AccountState::UnfinishedByOther) => {
@@ -164,7 +170,10 @@ impl Importer {
         };
         if let Some(reason) = refusal {
             self.report.skipped(kind, name, reason);
-            self.accounts.insert(jid.clone(), if state == Some(AccountState::Importing) { AccountState::Importing } else { AccountState::Skipped });
+            self.accounts.insert(
+                jid.clone(),
+                if state == Some(AccountState::Importing) { AccountState::Importing } else { AccountState::Skipped },
+            );
             return Ok(false);
         }
         let replaces = matches!(state, Some(AccountState::Exists | AccountState::UnfinishedByOther));
@@ -295,7 +304,12 @@ impl Importer {
     }
 
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
-    pub(crate) fn message_id(&self, list: MessageList, at: Timestamp, number: u64) -> std::result::Result<StoredId, SkipReason> {
+    pub(crate) fn message_id(
+        &self,
+        list: MessageList,
+        at: Timestamp,
+        number: u64,
+    ) -> std::result::Result<StoredId, SkipReason> {
         // Reject future timestamps: later messages would need higher ids, and so would get the same wrong time.
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
@@ -374,7 +388,11 @@ fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch
     let row = |(account, password): &(BareJid, Secret)| {
         (
             account.clone(),
-            Row::Credentials(Credentials::from_existing_password(password, [(); 3].map(|()| random_bytes::<16>().into()), iterations)),
+            Row::Credentials(Credentials::from_existing_password(
+                password,
+                [(); 3].map(|()| random_bytes::<16>().into()),
+                iterations,
+            )),
         )
     };
     let chunk_size = passwords.len().div_ceil(std::thread::available_parallelism().map_or(1, Into::into)).max(1);
@@ -389,7 +407,10 @@ fn derive_credentials(passwords: &[(BareJid, Secret)], iterations: u32) -> Batch
     })
 }
 
-async fn load_account_states(store: &SqlStore, source: &str) -> std::result::Result<HashMap<BareJid, AccountState>, StoreError> {
+async fn load_account_states(
+    store: &SqlStore,
+    source: &str,
+) -> std::result::Result<HashMap<BareJid, AccountState>, StoreError> {
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
         let rows = store.all_accounts_with(UNFINISHED_IMPORT_KEY, &after).await?;

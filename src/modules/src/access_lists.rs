@@ -86,7 +86,7 @@ checks!(OutboundMessage, InboundMessage, InboundSubscription);
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{send_chat, assert_receives, online_users, world};
+    use crate::transcript::{assert_receives, online_users, send_chat, world};
 
     #[test]
     fn listed_addresses_are_blocked_in_both_directions() {

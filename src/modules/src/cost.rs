@@ -93,7 +93,11 @@ fn set_up(world: &World) -> [Actor<'_>; 2] {
 /// Runs `step`, checks its cost, and returns how many stanzas were written.
 fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step: impl FnOnce()) -> usize {
     let cost = allocation_counter::measure(step);
-    assert!(cost.bytes_max <= PEAK_MEMORY_LIMIT.0 * size + PEAK_MEMORY_LIMIT.1, "{label}: a peak of {} bytes for {size}", cost.bytes_max);
+    assert!(
+        cost.bytes_max <= PEAK_MEMORY_LIMIT.0 * size + PEAK_MEMORY_LIMIT.1,
+        "{label}: a peak of {} bytes for {size}",
+        cost.bytes_max
+    );
     let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.takes()));
     let written = Vec::from_iter(received.chain(std::iter::from_fn(|| world.remote_takes())).map(|it| xml(&it)));
     for stanza in &written {

@@ -44,7 +44,8 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
         // The rest of the line may be a password, and the error goes to the audit log.
-        let safe_prefix = || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
+        let safe_prefix =
+            || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
         let (name, value) =
             line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not written NAME=VALUE", safe_prefix())))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);

@@ -52,9 +52,9 @@
 pub mod access_lists;
 mod account;
 pub mod announcements;
+mod core_specs;
 #[cfg(test)]
 mod cost;
-mod core_specs;
 mod entity;
 mod erasure;
 mod forms;
@@ -204,7 +204,10 @@ pub struct Config {
 
 /// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime queries.
 pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
-    all_with_enabled_flag(config, started_at).into_iter().filter_map(|(enabled, module)| enabled.then_some(module)).collect()
+    all_with_enabled_flag(config, started_at)
+        .into_iter()
+        .filter_map(|(enabled, module)| enabled.then_some(module))
+        .collect()
 }
 
 /// Returns one module that registers all modules that `config` disables with [`Hooks::disabled`].
@@ -270,7 +273,8 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let search = Arc::new(xep0055_search::UserSearch(config.search.clone()));
     let vcard_extensions =
         [with_pep(&config.avatars).then(|| avatars.clone() as _), config.search.enabled.then(|| search.clone() as _)];
-    let vcards = xep0054_vcard::VCards::new(&config.vcard).with_extensions(vcard_extensions.into_iter().flatten().collect());
+    let vcards =
+        xep0054_vcard::VCards::new(&config.vcard).with_extensions(vcard_extensions.into_iter().flatten().collect());
     let private = xep0049_private::PrivateStorage::new(&config.private)
         .with_provider(with_pep(&config.bookmarks).then(|| bookmarks.clone() as _));
     let reports = Arc::new(xep0377_spam_reports::SpamReports(config.spam_reports.clone()));

@@ -59,7 +59,8 @@ impl Service for SharedState {
 
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         context.wait_for_fence().await?;
-        let current = context.store().data(&context.account.jid, KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
+        let current =
+            context.store().data(&context.account.jid, KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
         match (request.name(), request.text()) {
             ("get", _) => return Ok(current),
             ("put", text) if text.is_empty() => context.remove_entity().await?,
@@ -105,7 +106,13 @@ mod tests {
         assert!(call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
         let [romeo] = online_users(&world, ["romeo"]);
         world.forget_received();
-        assert_iq_response(&romeo, "get", ENTITY, "<get xmlns='urn:vesta:shared-state'/>", "service-unavailable !secret");
+        assert_iq_response(
+            &romeo,
+            "get",
+            ENTITY,
+            "<get xmlns='urn:vesta:shared-state'/>",
+            "service-unavailable !secret",
+        );
         call_service(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'/>");
         assert!(!call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
     }

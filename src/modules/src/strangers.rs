@@ -116,7 +116,7 @@ impl Hook<UndeliverableMessage> for Strangers {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{send_chat, assert_receives, online_users, world};
+    use crate::transcript::{assert_receives, online_users, send_chat, world};
 
     #[test]
     fn stranger_is_refused_until_the_user_has_written() {

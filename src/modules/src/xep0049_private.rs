@@ -109,7 +109,11 @@ impl PrivateStorage {
             return Err(too_large());
         }
         let (mut stored, provider) = (load(context).await?, self.provider_for(&submitted));
-        let provided = submitted.elements.iter().rfind(|element| provider.is_some_and(|provider| provider.covers(element))).cloned();
+        let provided = submitted
+            .elements
+            .iter()
+            .rfind(|element| provider.is_some_and(|provider| provider.covers(element)))
+            .cloned();
         for element in submitted.elements {
             stored.elements.retain(|other| !has_same_name(other, &element));
             // An empty element reads the same as a missing one, so it is not stored.

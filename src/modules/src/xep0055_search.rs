@@ -116,7 +116,9 @@ impl Extension for UserSearch {
 #[async_trait]
 impl Hook<Signal> for UserSearch {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
-        if let (Ok(body), Some(mut directory)) = (parse_stored_xml(&signal.body), context.account.take_cached::<Directory>()) {
+        if let (Ok(body), Some(mut directory)) =
+            (parse_stored_xml(&signal.body), context.account.take_cached::<Directory>())
+        {
             let mut texts = body.children().map(Element::text);
             directory.0.insert(signal.from.clone(), FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
@@ -135,7 +137,10 @@ async fn load(context: &mut Context<'_>) -> Result<Directory, StoreError> {
             context.store().data_by_account(&context.host.domain, xep0054_vcard::KEY, after.as_ref(), 100).await?;
         let Some((last, _)) = page.last() else { return Ok(Directory(directory)) };
         after = Some(last.clone());
-        directory.extend(page.into_iter().filter_map(|(account, card)| Some((account, searchable_values(&parse_stored_xml(&card).ok()?)))));
+        directory.extend(
+            page.into_iter()
+                .filter_map(|(account, card)| Some((account, searchable_values(&parse_stored_xml(&card).ok()?)))),
+        );
     }
 }
 

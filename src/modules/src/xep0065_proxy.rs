@@ -174,7 +174,12 @@ impl Service for Proxy {
             ("connect", None) => {
                 pairings.insert(
                     stream.into(),
-                    Pairing { first: request.clone(), has_second: false, is_active: false, expires_ms: now + PAIRING_TIMEOUT_MS },
+                    Pairing {
+                        first: request.clone(),
+                        has_second: false,
+                        is_active: false,
+                        expires_ms: now + PAIRING_TIMEOUT_MS,
+                    },
                 );
                 Ok(None)
             }

@@ -96,3 +96,7 @@ pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
     let stanza = parent.children().find(|child| [CLIENT, COMPONENT].contains(&child.namespace()))?;
     Envelope::read_standalone(&stanza.to_bytes("")).ok()
 }
+
+/// The former name of [`grant_messages`].
+#[deprecated(note = "renamed to `grant_messages`")]
+pub use grant_messages as greeting;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{
-    AccountError, Context, Direction, Filter, Flow, Hook, Hooks, Order, Rules, FilterDecision, SessionEnded,
+    AccountError, Context, Direction, Filter, FilterDecision, Flow, Hook, Hooks, Order, Rules, SessionEnded,
 };
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
@@ -60,7 +60,8 @@ async fn remove_abandoned_guests(call: Call, host: BareJid) -> vesta_management:
         call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
         // The account's own leader answers, so an unreachable router cannot make a guest look offline.
-        let devices = optional(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
+        let devices =
+            optional(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
         if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
             optional(call.remove_account(&account).await)?;
         }

@@ -17,7 +17,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::hooks::{Context, Direction, Filter, Hooks, IqAnswer, IqHandler, IqRequest, Rules, FilterDecision, Scope};
+use vesta_engine::hooks::{
+    Context, Direction, Filter, FilterDecision, Hooks, IqAnswer, IqHandler, IqRequest, Rules, Scope,
+};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_engine::{Slot, StoreError};
@@ -220,7 +222,7 @@ mod tests {
     use vesta_xmpp::ns;
 
     use super::*;
-    use crate::transcript::{send_chat, assert_receives, received};
+    use crate::transcript::{assert_receives, received, send_chat};
 
     const JULIET: &str = "juliet@example.com";
     const TYBALT: &str = "tybalt@example.net";
@@ -372,7 +374,9 @@ mod tests {
     fn offline_message_from_before_the_block_is_not_delivered() {
         let world = world();
         world.account(JULIET);
-        [TYBALT, "nurse@example.com"].iter().for_each(|sender| send_chat(&world.online(&format!("{sender}/pc")), JULIET));
+        [TYBALT, "nurse@example.com"]
+            .iter()
+            .for_each(|sender| send_chat(&world.online(&format!("{sender}/pc")), JULIET));
         let juliet = world.connect(&format!("{JULIET}/pc"));
         block(&world, &juliet, TYBALT);
         juliet.sends("<presence/>");

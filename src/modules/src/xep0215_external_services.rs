@@ -238,8 +238,9 @@ mod tests {
     fn only_turn_services_get_credentials() {
         let world = world("external_services = { secret = 's', services = ['stun:s.example', 'turn:t.example'] }");
         let [juliet] = online_users(&world, ["juliet"]);
-        let get =
-            |request: &str, pattern| assert_iq_response(&juliet, "get", "example.com", &request.replace('~', NAMESPACE), pattern);
+        let get = |request: &str, pattern| {
+            assert_iq_response(&juliet, "get", "example.com", &request.replace('~', NAMESPACE), pattern)
+        };
         get("<services xmlns='~' type='stun'/>", "s.example !t.example !password");
         let answer =
             get("<credentials xmlns='~'><service host='t.example' type='turn'/></credentials>", "password= expires=");

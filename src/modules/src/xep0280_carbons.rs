@@ -23,12 +23,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_engine::dedup;
 use vesta_engine::hooks::{
     Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, MessageDelivered, MessageSent, Order, OutboundMessage,
     Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
-use vesta_engine::dedup;
 use vesta_engine::{DomainKind, Session, Slot};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
@@ -158,7 +158,8 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
 /// Whether `error` answers an eligible message. Checks the remembered messages, and then the content that the error echoes, which also
 /// works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
-    let is_remembered = |name| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&name));
+    let is_remembered =
+        |name| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&name));
     // A room's error may echo a `groupchat` message.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
@@ -166,7 +167,12 @@ fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: 
 }
 
 /// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original message.
-fn send_copies(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Direction, has_original: impl Fn(&Session) -> bool) {
+fn send_copies(
+    context: &Context<'_>,
+    stanza: &Arc<Envelope>,
+    direction: Direction,
+    has_original: impl Fn(&Session) -> bool,
+) {
     let is_copied = match stanza.kind.is_error() {
         true => answers_eligible_message(context, stanza, direction),
         false => is_eligible(stanza, direction),
@@ -175,7 +181,8 @@ fn send_copies(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Directi
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
-    let wants = |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !has_original(session);
+    let wants =
+        |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !has_original(session);
     let sessions = context.sessions();
     let mut targets = sessions.iter().filter(wants).peekable();
     if targets.peek().is_none() {
@@ -195,7 +202,8 @@ fn send_copies(context: &Context<'_>, stanza: &Arc<Envelope>, direction: Directi
     if stanza.flags.has(Flags::MAYBE_DELIVERED) {
         copy.flags.set(Flags::MAYBE_DELIVERED);
     }
-    (copy.logged, copy.postmark) = (stanza.logged, stanza.postmark);
+    copy.set_stored_id(stanza.stored_id());
+    copy.set_dedup_key(stanza.dedup_key());
     copy.content = content.into();
     let targets: Vec<_> = targets.map(|session| session.key).collect();
     // The copy has no `to`, which is filled in for each session.

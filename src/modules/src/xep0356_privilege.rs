@@ -192,7 +192,8 @@ impl Hook<IqResponse> for ResponseForwarder {
                 Some(Envelope { id: self.request.id.clone(), to: self.request.from.clone(), ..response.clone() })
             }
             (Some(response), Some(id)) => {
-                let wrapper = wrap_forwarded(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
+                let wrapper =
+                    wrap_forwarded(NAMESPACE, "privilege", &Envelope { id: Some(id.clone()), ..response.clone() });
                 Some(self.request.result(wrapper.as_ref()))
             }
         };
@@ -216,7 +217,9 @@ impl Interceptor for Privilege {
     }
 
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
-        let (Some(privileges), Ok(element)) = (self.sender_privileges(stanza), stanza.to_element()) else { return false };
+        let (Some(privileges), Ok(element)) = (self.sender_privileges(stanza), stanza.to_element()) else {
+            return false;
+        };
         let outcome = match (stanza.kind, element.child(NAMESPACE, "privilege"), element.children().next()) {
             (StanzaType::Message(_), Some(wrapper), _) => send_message(context, privileges, wrapper),
             (StanzaType::Iq(_), _, Some(payload)) => send_request(context, privileges, stanza, payload.clone()).await,
@@ -259,7 +262,11 @@ impl Hook<SessionAvailable> for Privilege {
 #[async_trait]
 impl Hook<SessionUnavailable> for Privilege {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
-        context.send(DeliveryClass::BestEffort, Envelope::clone(&event.stanza), &self.components_with(|it| it.presence));
+        context.send(
+            DeliveryClass::BestEffort,
+            Envelope::clone(&event.stanza),
+            &self.components_with(|it| it.presence),
+        );
         Flow::Continue
     }
 }

@@ -138,7 +138,8 @@ struct Registrations(Vec<Registration>);
 impl Registration {
     /// Parses an `<enable/>` element or a stored registration.
     fn parse(element: &Element, resource: &str) -> Result<Self, StanzaError> {
-        let target = Target { service: jid_attribute(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
+        let target =
+            Target { service: jid_attribute(element, "jid")?, node: element.attribute("node").map(str::to_owned) };
         Ok(Self {
             target,
             resource: resource.to_owned(),
@@ -227,7 +228,8 @@ impl IqHandler for Push {
         }
         if payload.name() == "disable" {
             all.0.retain(|it| {
-                it.target.service != requested.target.service || (requested.target.node.is_some() && it.target != requested.target)
+                it.target.service != requested.target.service
+                    || (requested.target.node.is_some() && it.target != requested.target)
             });
         } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
@@ -464,7 +466,9 @@ mod tests {
     use vesta_engine::testing::{Actor, World};
 
     use super::*;
-    use crate::transcript::{assert_iq_response, between, send_chat, form, assert_receives, send_iq, received, online_users, world};
+    use crate::transcript::{
+        assert_iq_response, assert_receives, between, form, online_users, received, send_chat, send_iq, world,
+    };
 
     const JULIET: &str = "juliet@example.com";
 
@@ -567,7 +571,13 @@ mod tests {
         world.advance(TIMEOUT.as_millis() as u64);
         assert_receives(&app, &["<publish last-message-body"]);
         world.forget_received();
-        assert_iq_response(&juliet, "set", "", &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"), "result");
+        assert_iq_response(
+            &juliet,
+            "set",
+            "",
+            &format!("<disable xmlns='{NAMESPACE}' jid='app@example.com/pc'/>"),
+            "result",
+        );
         send_chat(&romeo, JULIET);
         app.receives_nothing();
     }

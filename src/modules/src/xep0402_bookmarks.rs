@@ -82,7 +82,9 @@ fn import(private: &Element) -> Vec<Publication> {
         id,
         payload,
     });
-    native.chain([Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload: storage.clone() }]).collect()
+    native
+        .chain([Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload: storage.clone() }])
+        .collect()
 }
 
 fn storage(legacy: &[Item]) -> Option<&Element> {
@@ -167,7 +169,8 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         with_legacy_parts(translate(conference, LEGACY).with("jid", id), saved.get(id).copied())
             .with_children(extensions)
     });
-    let others = storage(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
+    let others =
+        storage(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
     Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room_jid(it).is_some()).chain(others))
 }
 
@@ -179,8 +182,10 @@ impl ElementProvider for Bookmarks {
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError> {
         let nodes = self.0.open(context).await?;
-        let storage =
-            to_legacy(&nodes.newest_items(context, NATIVE, u32::MAX).await?, &nodes.newest_items(context, LEGACY, 1).await?);
+        let storage = to_legacy(
+            &nodes.newest_items(context, NATIVE, u32::MAX).await?,
+            &nodes.newest_items(context, LEGACY, 1).await?,
+        );
         nodes.close(context);
         Ok(storage)
     }
@@ -189,7 +194,11 @@ impl ElementProvider for Bookmarks {
         let nodes = self.0.open(context).await?;
         Ok(self
             .0
-            .publish(context, nodes, vec![Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload }])
+            .publish(
+                context,
+                nodes,
+                vec![Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload }],
+            )
             .await?)
     }
 }

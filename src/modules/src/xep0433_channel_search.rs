@@ -161,7 +161,7 @@ impl IqResponder for ChannelSearch {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{assert_iq_response, form, send_iq, online_users, world};
+    use crate::transcript::{assert_iq_response, form, online_users, send_iq, world};
 
     #[test]
     fn finds_public_rooms_by_their_words() {

@@ -34,7 +34,12 @@ impl Extensions {
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.
-    pub fn new(config: &Config, hosts: Vec<String>, stanza_bytes_max: usize, hub: Arc<Hub>) -> Result<Arc<Self>, String> {
+    pub fn new(
+        config: &Config,
+        hosts: Vec<String>,
+        stanza_bytes_max: usize,
+        hub: Arc<Hub>,
+    ) -> Result<Arc<Self>, String> {
         let enabled = || config.grpc.iter().filter(|it| it.enabled);
         let is_wanted = |kind: &EventKind| {
             config.webhooks.iter().any(|it| it.wants(*kind))
@@ -86,10 +91,17 @@ impl Extensions {
     /// Applies the rules in order. `relayed_to` is set when a service relays the stanza to that account; rules that already selected the
     /// stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to, which an `allow` rule may
     /// exempt.
-    fn apply_rules(&self, mut stanza: Arc<Envelope>, relayed_to: Option<&Jid>, real_recipients: &[Jid], limit: usize) -> Decision {
+    fn apply_rules(
+        &self,
+        mut stanza: Arc<Envelope>,
+        relayed_to: Option<&Jid>,
+        real_recipients: &[Jid],
+        limit: usize,
+    ) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
-            let is_exception = || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
+            let is_exception =
+                || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
             if rule.rule.action == Action::Allow
                 && !is_direct
                 && !real_recipients.is_empty()
@@ -98,8 +110,8 @@ impl Extensions {
             {
                 break;
             }
-            let is_selected =
-                is_direct || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
+            let is_selected = is_direct
+                || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
             let (is_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
             let recipient = recipient.map_or("", |it| it.as_str());
@@ -156,7 +168,9 @@ impl Extensions {
         for plugin in &self.plugins {
             let selects = |stanza: &Envelope| {
                 plugin.selector.matches(stanza, &self.hub)
-                    || real_recipients.iter().any(|it| plugin.selector.matches_with_recipient(stanza, Some(it), &self.hub))
+                    || real_recipients
+                        .iter()
+                        .any(|it| plugin.selector.matches_with_recipient(stanza, Some(it), &self.hub))
             };
             decision = match decision {
                 Decision::Pass(stanza) if selects(&stanza) => {

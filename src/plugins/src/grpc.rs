@@ -19,7 +19,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Secret, StanzaError};
 use self::proto::plugin_client::PluginClient;
 use crate::config::{OnFailure, Plugin};
 use crate::edits::EditedText;
-use crate::rewrite::{TextChange, reject, with_content, rewrite_texts};
+use crate::rewrite::{TextChange, reject, rewrite_texts, with_content};
 use crate::selector::Selector;
 use crate::visible::{normalized, texts};
 use crate::{Hub, metrics};
@@ -116,7 +116,9 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Body(body)) => {
             let mut body = Some(checked_text(body)?);
             rewrite_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
-                true => body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new))),
+                true => {
+                    body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new)))
+                }
                 false => TextChange::Keep,
             })?
         }

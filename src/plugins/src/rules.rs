@@ -159,7 +159,8 @@ mod tests {
         let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
         let stanza =
-            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes()).unwrap();
+            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{children}</message>").as_bytes())
+                .unwrap();
         rule.matched_text(&stanza)?;
         let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         Some(String::from_utf8_lossy(&masked.content).into())

@@ -69,7 +69,8 @@ impl Selector {
                 format!("{name:?} is not a kind of stanza; the kinds are {}", KINDS.map(|it| it.0).join(", "))
             })
         };
-        let parse_patterns = |list: &[String]| list.iter().map(|it| AddressPattern::parse(it)).collect::<Result<_, _>>();
+        let parse_patterns =
+            |list: &[String]| list.iter().map(|it| AddressPattern::parse(it)).collect::<Result<_, _>>();
         Ok(Self {
             kinds: kinds.iter().map(kind).collect::<Result<_, _>>()?,
             senders: parse_patterns(senders)?,

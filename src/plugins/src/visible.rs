@@ -30,7 +30,8 @@ const TEXT_ATTRIBUTES: [(&str, &str, &str); 4] = [
     (ns::DATA_FORMS, "option", "label"),
 ];
 /// XHTML elements that do not break a word.
-const INLINE_ELEMENTS: [&str; 13] = ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
+const INLINE_ELEMENTS: [&str; 13] =
+    ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
 
 pub(crate) fn is_xhtml(element: &Element) -> bool {
     element.is(XHTML, "html")

@@ -15,10 +15,10 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use crate::clock;
-use crate::meta::state::{MetaCommand, MetaOutcome, Placement, RouterEntry, MemberStatus};
+use crate::meta::state::{MemberStatus, MetaCommand, MetaOutcome, Placement, RouterEntry};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::Router;
-use crate::routing::commands::{LEADER_TIMEOUT, LEADER_POLL_INTERVAL, unavailable};
+use crate::routing::commands::{LEADER_POLL_INTERVAL, LEADER_TIMEOUT, unavailable};
 use crate::shard::state::term_of;
 use crate::start::Acceptor;
 use crate::{cluster, meta};
@@ -179,7 +179,9 @@ impl Administration for RouterAdministration {
         let state = meta.read(|machine| machine.0.clone());
         let routers = join_all(state.entries().map(async |RouterEntry { info, zone, status, .. }| {
             let (reachable, problem) = match status {
-                MemberStatus::Replaced => (false, Some("replaced by a router with the same name and a new disk".into())),
+                MemberStatus::Replaced => {
+                    (false, Some("replaced by a router with the same name and a new disk".into()))
+                }
                 _ if info.node == own => (true, router.not_ready_reason()),
                 _ => router.check_peer(info).await,
             };
@@ -204,7 +206,10 @@ impl Administration for RouterAdministration {
             routers,
             managers: router.manager_status(),
             groups,
-            database: DatabaseStatus { reachable: router.store.ping().await.is_ok(), description: (self.database_description)() },
+            database: DatabaseStatus {
+                reachable: router.store.ping().await.is_ok(),
+                description: (self.database_description)(),
+            },
             unsettled_shards: meta::plan::count_unsettled_shards(&situation),
             max_routers: state.size(),
             feature_level: state.feature_level(),

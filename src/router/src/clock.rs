@@ -67,7 +67,8 @@ mod rim {
     /// The simulated wall clock, which advances with the timers.
     pub(super) fn since_1970() -> Duration {
         static STARTED_AT: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
-        Duration::from_secs(START_SECONDS.load(Ordering::Relaxed)) + crate::clock::instant().saturating_duration_since(*STARTED_AT)
+        Duration::from_secs(START_SECONDS.load(Ordering::Relaxed))
+            + crate::clock::instant().saturating_duration_since(*STARTED_AT)
     }
 
     /// Moves the wall clock forward, or backward if `seconds` is negative.

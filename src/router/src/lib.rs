@@ -44,5 +44,5 @@ pub mod views;
 pub use config::{LogLocation, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::Router;
-pub use routing::{Dialers, RouterParts, RouterCore};
+pub use routing::{Dialers, RouterCore, RouterParts};
 pub use start::Acceptor;

@@ -9,7 +9,7 @@ use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
 
 use crate::metrics::queues;
-use crate::router::{SASL_PENDING_MAX, Router};
+use crate::router::{Router, SASL_PENDING_MAX};
 use crate::routing::TEMPORARY_AUTH_FAILURE;
 use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{ShardLeader, ShardPorts, Work, catch_panic, run_inline};
@@ -72,7 +72,8 @@ impl Router {
         };
         let (router, span) = (self.clone(), Span::child_of(trace));
         let work = Box::pin(async move {
-            let verification = catch_panic("a login", router.engine().verify(*attempt, &ShardPorts::new(&leader))).await;
+            let verification =
+                catch_panic("a login", router.engine().verify(*attempt, &ShardPorts::new(&leader))).await;
             let verification = verification.unwrap_or(Verification::Decided(TEMPORARY_AUTH_FAILURE));
             let error = if let Verification::Decided(Verdict::Denied(condition)) = &verification {
                 Some(condition.name())

@@ -15,7 +15,7 @@ use crate::clock;
 use crate::meta::addresses::Announcements;
 use crate::raft::Group;
 pub use crate::routing::SHARDS_MAX;
-use crate::routing::{LocalLeader, RouterParts, RouterCore};
+use crate::routing::{LocalLeader, RouterCore, RouterParts};
 use crate::shard::leader::ShardLeader;
 use crate::shard::state::ShardMachine;
 
@@ -36,7 +36,7 @@ pub struct Router {
     status: MembershipState,
     /// New addresses of other routers that `meta` has not committed yet.
     pub announcements: Announcements,
-    /// The state from which [`Router::problem`] determines readiness.
+    /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
     pub(crate) sasl_pending: Arc<Semaphore>,
     pub(crate) sasl_running: Semaphore,
@@ -55,7 +55,7 @@ struct MembershipState {
     is_removed: AtomicBool,
 }
 
-/// The state from which [`Router::problem`] determines whether the router is ready.
+/// The state from which [`Router::not_ready_reason`] determines whether the router is ready.
 #[derive(Default)]
 pub struct Readiness {
     last_probe: Mutex<Option<Instant>>,
@@ -90,7 +90,8 @@ fn shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
 impl Router {
     pub(crate) fn without_tasks(parts: RouterParts) -> Self {
         let (replicas, status, announcements, readiness) = Default::default();
-        let (sasl_pending, sasl_running) = (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
+        let (sasl_pending, sasl_running) =
+            (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
         Self { core: RouterCore::new(parts), replicas, status, announcements, readiness, sasl_pending, sasl_running }
     }
 
@@ -181,7 +182,8 @@ impl Router {
     /// Whether this router is being decommissioned and still belongs to the cluster.
     pub fn is_leaving(&self) -> bool {
         let own = self.node();
-        self.meta().is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
+        self.meta()
+            .is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
     }
 
     /// Records that the cluster is bootstrapped, so its number of shards is known.

@@ -69,7 +69,11 @@ fn sample_shards(router: &Router) {
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> =
             router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();
-        router.metrics.set_service_counts(service, counts.iter().map(|it| it.0).sum(), counts.iter().map(|it| it.1).sum());
+        router.metrics.set_service_counts(
+            service,
+            counts.iter().map(|it| it.0).sum(),
+            counts.iter().map(|it| it.1).sum(),
+        );
     }
 }
 
@@ -86,7 +90,8 @@ async fn sample_members(router: &Router) {
     let gauges = &router.metrics.health_gauges;
     meta.read(|machine| {
         let state = &machine.0;
-        let (staying, leaving): (Vec<_>, Vec<_>) = state.routers().map(|it| it.node).partition(|it| state.is_staying(*it));
+        let (staying, leaving): (Vec<_>, Vec<_>) =
+            state.routers().map(|it| it.node).partition(|it| state.is_staying(*it));
         let down = staying.iter().filter(|node| unreachable.contains(node)).count();
         gauges.set_members(staying.len() - down, down, leaving.len());
         gauges.desired_members.set(state.size().map_or(staying.len() as i64, i64::from));

@@ -47,8 +47,8 @@ async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool)
 }
 
 async fn connect(url: &str, manager: &str, failure_ttl: Duration) -> RedisReputation {
-    let reputation = RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, failure_ttl)
-        .expect("a URL");
+    let reputation =
+        RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, failure_ttl).expect("a URL");
     eventually("Redis to answer", async || reputation.exchange(&[]).await.is_ok()).await;
     reputation
 }
@@ -104,7 +104,10 @@ async fn counts_failures(reputation: &dyn ReputationStore) {
     let (juliet, nurse) = (account("juliet"), account("nurse"));
     assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures::default()));
     for times in 1..=3 {
-        assert_eq!(reputation.record_failure(ADDRESS, &juliet).await, Ok(Failures { per_account: times, per_address: times }));
+        assert_eq!(
+            reputation.record_failure(ADDRESS, &juliet).await,
+            Ok(Failures { per_account: times, per_address: times })
+        );
     }
     assert_eq!(reputation.failures(ADDRESS, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
     assert_eq!(reputation.failures(OTHER_ADDRESS, &juliet).await, Ok(Failures::default()));

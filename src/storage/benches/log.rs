@@ -18,7 +18,7 @@ use std::time::Duration;
 use sqlx::{Connection, PgConnection, Row};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, DedupHash, View};
+use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId, StoredQuery, View};
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{Fence, Store, Timestamp};
 use vesta_storage::{PostgresOptions, SqlStore};
@@ -68,7 +68,10 @@ impl DatabaseLocation {
         let sql = format!("CREATE SCHEMA {name}");
         sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(&mut connection).await.expect("a schema");
         println!("in the schema {name}");
-        DatabaseLocation::Postgres { server: database.into(), url: format!("{database}?options=-csearch_path%3D{name}") }
+        DatabaseLocation::Postgres {
+            server: database.into(),
+            url: format!("{database}?options=-csearch_path%3D{name}"),
+        }
     }
 
     async fn open(&self) -> SqlStore {

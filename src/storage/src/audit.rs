@@ -61,7 +61,13 @@ fn read(row: &Row) -> Result<(u64, Entry), Fault> {
 
 impl SqlStore {
     /// The entries up to the id `last` that contain `text`, newest first. An empty domain means all.
-    pub async fn audit_page(&self, domain: &str, text: &str, last: u64, limit: u64) -> Result<Vec<ListedEntry>, StoreError> {
+    pub async fn audit_page(
+        &self,
+        domain: &str,
+        text: &str,
+        last: u64,
+        limit: u64,
+    ) -> Result<Vec<ListedEntry>, StoreError> {
         macro_rules! select {
         ($condition:literal) => {
             concat!(

@@ -100,7 +100,12 @@ mod tests {
         }
     }
 
-    fn crash_and_failover(synchronous_commit: &str, fsync: &str, full_page_writes: &str, standby: &str) -> (bool, bool) {
+    fn crash_and_failover(
+        synchronous_commit: &str,
+        fsync: &str,
+        full_page_writes: &str,
+        standby: &str,
+    ) -> (bool, bool) {
         let durability = assess(&settings(synchronous_commit, fsync, full_page_writes, standby));
         (durability.crash, durability.failover)
     }

@@ -45,7 +45,8 @@ impl SqlStore {
                    AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
         let mut count = 0;
         for [first, last] in self.owner_ranges().await? {
-            let values = [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(BATCH_SIZE)];
+            let values =
+                [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(BATCH_SIZE)];
             loop {
                 let rows = self.reader.rows(sql, &values).await?;
                 let entries: Result<Vec<_>, StoreError> =

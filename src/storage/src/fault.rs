@@ -73,9 +73,10 @@ impl From<Fault> for OpenError {
 impl From<Fault> for StoreError {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Unavailable(reason) | Fault::Refused(reason) | Fault::Unsuitable(reason) | Fault::Contended(reason) => {
-                StoreError::Unavailable(reason)
-            }
+            Fault::Unavailable(reason)
+            | Fault::Refused(reason)
+            | Fault::Unsuitable(reason)
+            | Fault::Contended(reason) => StoreError::Unavailable(reason),
             Fault::Broken(reason) => StoreError::Broken(reason),
         }
     }

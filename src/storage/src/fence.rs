@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use vesta_engine::Fence;
 use vesta_xmpp::hash::HashMap;
 
-use crate::database::{BulkStatement, Connection, ColumnType, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::Fault;
 
 static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {

@@ -10,7 +10,7 @@ use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
-use crate::database::{BulkStatement, Connection, ColumnType, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::Fault;
 use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
@@ -84,7 +84,8 @@ enum Statement {
 
 static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
     use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
-    let bulk = |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
+    let bulk =
+        |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
     let insert = |table: &str, columns: &[(&str, ColumnType)], on_conflict: &str| {
         let names = String::from_iter(columns.iter().flat_map(|(name, _)| [", ", name]));
         bulk(
@@ -257,10 +258,17 @@ impl Writer {
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
                    (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
-        while self.connection.execute(sql, &[Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())]).await? > 0
-        {
-        }
+        while self
+            .connection
+            .execute(sql, &[Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes())])
+            .await?
+            > 0
+        {}
         self.connection.close().await;
         Ok(())
     }
 }
+
+/// The former name of [`UNFINISHED_IMPORT_KEY`].
+#[deprecated(note = "renamed to `UNFINISHED_IMPORT_KEY`")]
+pub const UNFINISHED: &str = UNFINISHED_IMPORT_KEY;

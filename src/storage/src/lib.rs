@@ -42,6 +42,7 @@ mod checkpoint;
 mod collections;
 mod copy;
 mod database;
+mod deprecated;
 mod durability;
 mod erasure;
 mod fault;
@@ -83,7 +84,7 @@ pub use durability::Durability;
 use fault::Fault;
 pub use fault::OpenError;
 use message_store::prune::Pruner;
-use queue::{Queue, ByteBudget};
+use queue::{ByteBudget, Queue};
 use reader::Reader;
 use retry::RetryPolicy;
 use verifiers::Verifiers;
@@ -309,7 +310,11 @@ impl Drop for SqlStore {
 }
 
 /// Migrates the schema, retrying until it succeeds.
-async fn migrate_until_ready(database: Arc<Database>, readiness_sender: watch::Sender<Readiness>, stop: CancellationToken) {
+async fn migrate_until_ready(
+    database: Arc<Database>,
+    readiness_sender: watch::Sender<Readiness>,
+    stop: CancellationToken,
+) {
     let (mut backoff, max_backoff) = STARTUP_BACKOFF;
     loop {
         let outcome = tokio::select! {

@@ -3,8 +3,8 @@
 
 use crate::{access, collections};
 use vesta_engine::Timestamp;
-use vesta_engine::message_store::MessageStoreState;
 use vesta_engine::login::Generation;
+use vesta_engine::message_store::MessageStoreState;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change, Credentials};
 use vesta_xmpp::sasl::Hash;

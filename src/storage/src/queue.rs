@@ -9,7 +9,7 @@ use vesta_engine::{Fence, StoreError};
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::BareJid;
 
-use crate::operation::{OperationOutput, Operation};
+use crate::operation::{Operation, OperationOutput};
 
 /// The maximum number of queued writes per writer. Further ones fail as `Unavailable` (P7). This covers all clients' writes in flight
 /// during a database outage of a few seconds.
@@ -124,7 +124,9 @@ impl Queue {
             crate::metrics::WRITES.record_overflow();
             Err(StoreError::Unavailable("too many writes are waiting".into()))
         };
-        let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else { return reply.send(full()) };
+        let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else {
+            return reply.send(full());
+        };
         let write = Write { fence, account: account.clone(), operation, reply, _reservation: Some(reservation) };
         match self.writes.try_send(write) {
             Ok(()) => {}

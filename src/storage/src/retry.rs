@@ -68,7 +68,8 @@ impl RetryState<'_> {
     pub(crate) fn record_attempt(&self, fault: Option<&Fault>) {
         let mut availability = self.retry.availability.lock();
         match fault {
-            Some(Fault::Unavailable(_)) if availability.last_success.is_some_and(|last_success| last_success > self.last_attempt) => {}
+            Some(Fault::Unavailable(_))
+                if availability.last_success.is_some_and(|last_success| last_success > self.last_attempt) => {}
             Some(Fault::Unavailable(_)) => {
                 availability.unavailable_since.get_or_insert(self.started);
             }
@@ -78,7 +79,8 @@ impl RetryState<'_> {
 
     /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
     pub(crate) async fn wait_before_retry(&mut self) -> bool {
-        let unavailable_since = self.retry.availability.lock().unavailable_since.unwrap_or(self.started).min(self.started);
+        let unavailable_since =
+            self.retry.availability.lock().unavailable_since.unwrap_or(self.started).min(self.started);
         if unavailable_since.elapsed() >= self.retry.timeout {
             return false;
         }
@@ -104,7 +106,7 @@ mod tests {
         Err(Fault::Unavailable("restarting".into()))
     }
 
-    /// Retries an operation against a simulated database that recovers at `moment`.
+    /// Retries an operation against a simulated database that recovers at `recovers_at`.
     async fn retry_until_recovery(retry: &RetryPolicy, recovers_at: Instant) -> Result<(), Fault> {
         let mut retry_state = retry.begin_operation();
         loop {

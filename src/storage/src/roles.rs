@@ -29,7 +29,14 @@ fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), Faul
 
 impl SqlStore {
     async fn query_role(&self, sql: &'static str, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
-        Ok(self.reader.ready_database()?.rows(sql, &[Value::Jid(account)]).await?.first().map(StoredRole::read).transpose()?)
+        Ok(self
+            .reader
+            .ready_database()?
+            .rows(sql, &[Value::Jid(account)])
+            .await?
+            .first()
+            .map(StoredRole::read)
+            .transpose()?)
     }
 
     /// The role that an administrator or the directory has granted.
@@ -61,7 +68,14 @@ impl SqlStore {
         }
         let sql = if account.is_some() { select!("account = $1") } else { select!("$1 = ''") };
         let values = [Value::Text(account.map_or("", |it| it.as_str())), Value::Text(domain)];
-        Ok(self.reader.ready_database()?.rows(sql, &values).await?.iter().map(read_role_assignment).collect::<Result<_, _>>()?)
+        Ok(self
+            .reader
+            .ready_database()?
+            .rows(sql, &values)
+            .await?
+            .iter()
+            .map(read_role_assignment)
+            .collect::<Result<_, _>>()?)
     }
 
     /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the provider that manages it, or empty.
@@ -83,7 +97,13 @@ impl SqlStore {
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
         let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
                    WHERE a.account = r.account AND a.domain = $1";
-        Ok(self.reader.rows(sql, &[Value::Text(host)]).await?.iter().map(read_role_assignment).collect::<Result<_, _>>()?)
+        Ok(self
+            .reader
+            .rows(sql, &[Value::Text(host)])
+            .await?
+            .iter()
+            .map(read_role_assignment)
+            .collect::<Result<_, _>>()?)
     }
 
     /// The role derived from the account's groups at the OpenID provider, as of its last console login.

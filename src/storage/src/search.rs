@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
@@ -105,7 +105,8 @@ impl SqlStore {
 
     /// Indexes messages that were archived earlier.
     pub async fn index_messages(&self, account: &BareJid, messages: &[StoredMessage]) -> Result<(), StoreError> {
-        let entries: serde_json::Value = messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
+        let entries: serde_json::Value =
+            messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
         self.reader
             .rows(self.dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
             .await
@@ -182,3 +183,7 @@ impl SqlStore {
         Ok(found.collect::<Result<_, Fault>>()?)
     }
 }
+
+/// The former name of [`SearchHit`].
+#[deprecated(note = "renamed to `SearchHit`")]
+pub type Found = SearchHit;

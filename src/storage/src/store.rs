@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use crate::{access, collections, grants};
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_engine::message_store::{StoredId, StoredQuery, MessageStoreState, StoredMessage};
 use vesta_engine::login::{Access, Generation};
+use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
@@ -16,9 +16,9 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
-use crate::message_store::page::MessageQuery;
 use crate::message_store::offline;
-use crate::operation::{OperationOutput, Operation, subscription_name};
+use crate::message_store::page::MessageQuery;
+use crate::operation::{Operation, OperationOutput, subscription_name};
 
 #[async_trait]
 impl Store for SqlStore {
@@ -320,7 +320,12 @@ impl SqlStore {
         self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
     }
 
-    async fn execute_operation(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<OperationOutput, StoreError> {
+    async fn execute_operation(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        operation: Operation,
+    ) -> Result<OperationOutput, StoreError> {
         self.reader.ready_database()?;
         self.writer(fence.shard).write(fence, account, operation).await
     }

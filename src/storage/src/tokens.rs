@@ -79,7 +79,14 @@ impl SqlStore {
     pub async fn api_tokens(&self, domain: &str) -> Result<Vec<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE kind = 'api' AND $1 IN ('', domain)";
-        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(domain)]).await?.iter().map(read).collect::<Result<_, _>>()?)
+        Ok(self
+            .reader
+            .ready_database()?
+            .rows(sql, &[Value::Text(domain)])
+            .await?
+            .iter()
+            .map(read)
+            .collect::<Result<_, _>>()?)
     }
 
     /// Records when a token was used.

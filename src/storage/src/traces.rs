@@ -101,7 +101,12 @@ impl SqlStore {
         let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(BATCH_SIZE)];
         let item = |row: &Row| {
             let value_prefix = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
-            Ok(Item { owner: row.get("account")?, collection: row.get("collection")?, key: row.get("key")?, value_prefix })
+            Ok(Item {
+                owner: row.get("account")?,
+                collection: row.get("collection")?,
+                key: row.get("key")?,
+                value_prefix,
+            })
         };
         Ok(self.reader.rows(sql, &values).await?.iter().map(item).collect::<Result<_, Fault>>()?)
     }

@@ -24,7 +24,7 @@ use crate::fence::FenceChecks;
 use crate::message_store::append::PendingEntries;
 use crate::metrics::METRICS;
 use crate::operation::Operation;
-use crate::queue::{Outcome, Queue, ByteBudget, Write};
+use crate::queue::{ByteBudget, Outcome, Queue, Write};
 use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
@@ -124,7 +124,8 @@ impl Writer {
                 batch.push(write);
             }
         }
-        self.next_transaction_at = Instant::now() + if batch.len() < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
+        self.next_transaction_at =
+            Instant::now() + if batch.len() < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
     async fn write(&mut self, batch: Vec<Write>) {

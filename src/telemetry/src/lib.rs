@@ -18,7 +18,7 @@ mod trace;
 mod tracer;
 
 pub use histogram::Histogram;
-pub use queue::{QueueLevel, Queue, Queues};
+pub use queue::{Queue, QueueLevel, Queues};
 pub use span::{FinishedSpan, Span, Value};
 pub use trace::{Sampling, Trace};
 pub use tracer::{TRACED_ACCOUNTS_MAX, Tracer, TracerConfig, trace_account, tracer};

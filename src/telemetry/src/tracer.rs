@@ -101,7 +101,8 @@ impl Tracer {
 
     /// Whether a trace of this age is exported.
     pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
-        trace.sampling != Sampling::No || age >= self.config.slow_threshold && self.slow_limit.has_capacity(now(), self.config.per_second)
+        trace.sampling != Sampling::No
+            || age >= self.config.slow_threshold && self.slow_limit.has_capacity(now(), self.config.per_second)
     }
 
     pub(crate) fn finish(
@@ -171,7 +172,8 @@ mod tests {
 
     fn recording_tracer(ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
         let spans = Arc::new(Mutex::new(Vec::new()));
-        let (config, exported) = (TracerConfig { ratio, slow_threshold: Duration::from_secs(1), per_second: 3 }, spans.clone());
+        let (config, exported) =
+            (TracerConfig { ratio, slow_threshold: Duration::from_secs(1), per_second: 3 }, spans.clone());
         (Tracer::new(config, move |span| exported.lock().push(span)), spans)
     }
 

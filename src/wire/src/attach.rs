@@ -34,7 +34,7 @@ use vesta_xmpp::sasl::login::{Attempt, Verdict};
 use vesta_xmpp::sasl::{Answer, Question};
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
-use crate::high_water::{ReceivedMessages, HighWaterMarks};
+use crate::high_water::{HighWaterMarks, ReceivedMessages};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.

@@ -81,7 +81,8 @@ impl DedupKeys {
     /// Merges in the messages of `later`, which arrived after those in this set.
     pub fn merge(&mut self, later: Self) {
         for it in later.senders {
-            let received = (it.newest.saturating_sub(WINDOW_SIZE)..=it.newest).filter(|sequence| it.contains(*sequence));
+            let received =
+                (it.newest.saturating_sub(WINDOW_SIZE)..=it.newest).filter(|sequence| it.contains(*sequence));
             received.for_each(|sequence| self.record(DedupKey { sender: it.sender, sequence, origin: 0 }));
         }
         later.origins.into_iter().for_each(|origin| self.record_origin(origin));

@@ -1,9 +1,9 @@
 //! Tracks which stored messages a session has received, from its account's message store and from the rooms that it is in.
 //!
 //! After a leader change, a shard retransmits the messages that the old leader may not have delivered, because it cannot know who received
-//! them. Sessions that already have a message are skipped (`Flags::AGAIN`). Ids only grow and a room's messages arrive in order, so one
-//! high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after newer
-//! ones: see [`ReceivedMessages`].
+//! them. Sessions that already have a message are skipped (`Flags::MAYBE_DELIVERED`). Ids only grow and a room's messages arrive in order,
+//! so one high-water mark per room is enough. An account's messages are retransmitted by their senders, so an older one may arrive after
+//! newer ones: see [`ReceivedMessages`].
 //!
 //! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
 //! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_late`]).
@@ -80,7 +80,7 @@ impl ReceivedMessages {
         if let Some(received) = &mut self.0
             && !stanza.flags.has(Flags::COPY)
         {
-            received.unstored.record_origin(stanza.postmark.origin);
+            received.unstored.record_origin(stanza.dedup_key().origin);
         }
     }
 
@@ -120,7 +120,9 @@ impl ReceivedMessages {
 
     /// Whether an entry is individually recorded as received. An undelivered offline message may be older than many received entries.
     pub fn contains_explicitly(&self, id: u64) -> bool {
-        self.0.as_ref().is_some_and(|received| received.newest.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
+        self.0
+            .as_ref()
+            .is_some_and(|received| received.newest.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
     }
 
     /// The id up to and including which all entries count as received.
@@ -149,7 +151,8 @@ impl ReceivedMessages {
     pub fn without(&self, excluded: &[u64]) -> Self {
         let least = excluded.iter().min().map_or(u64::MAX, |least| least - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
-        Self::new(self.up_to().min(least), self.newer_ids().filter(is_kept)).with_offline_ids(self.offline_ids().filter(is_kept))
+        Self::new(self.up_to().min(least), self.newer_ids().filter(is_kept))
+            .with_offline_ids(self.offline_ids().filter(is_kept))
     }
 }
 
@@ -168,11 +171,11 @@ pub struct BroadcastEntry {
 impl BroadcastEntry {
     /// Returns the entry of a stanza, if it is a stored groupchat message.
     pub fn of(stanza: &Envelope) -> Option<Self> {
-        if stanza.logged == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
+        if stanza.stored_id() == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }
         let source = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
-        Some(Self { source, stored_id: stanza.logged })
+        Some(Self { source, stored_id: stanza.stored_id() })
     }
 }
 
@@ -230,7 +233,13 @@ mod tests {
         for id in [30, 10, 40, 30] {
             received.record_id(id);
         }
-        assert!(received.contains(10) && !received.contains(20) && received.contains(30) && received.contains(40) && !received.contains(50));
+        assert!(
+            received.contains(10)
+                && !received.contains(20)
+                && received.contains(30)
+                && received.contains(40)
+                && !received.contains(50)
+        );
         assert_eq!(received.newer_ids().collect::<Vec<_>>(), [10, 30, 40]);
         assert_eq!(received.without(&[30]), ReceivedMessages::new(0, [10, 40]));
         let many = 100..100 + NEWEST_IDS_MAX as u64;
@@ -254,8 +263,13 @@ mod tests {
         since.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
         assert!(offline_ids.clone().all(|id| received.contains_explicitly(id)) && !received.contains_explicitly(1_000));
         received.record_stanza(&stanza(500, Flags::DELAY));
-        assert!(!received.contains_explicitly(1) && received.contains_explicitly(2) && received.contains_explicitly(500));
-        assert_eq!(received.without(&[500, 7]).offline_ids().collect::<Vec<_>>(), (2..7).chain(8..=32).collect::<Vec<_>>());
+        assert!(
+            !received.contains_explicitly(1) && received.contains_explicitly(2) && received.contains_explicitly(500)
+        );
+        assert_eq!(
+            received.without(&[500, 7]).offline_ids().collect::<Vec<_>>(),
+            (2..7).chain(8..=32).collect::<Vec<_>>()
+        );
         let mut later = ReceivedMessages::default().with_offline_ids([500, 600]);
         later.merge(&received);
         assert_eq!(later.offline_ids().collect::<Vec<_>>(), (3..=32).chain([500, 600]).collect::<Vec<_>>());

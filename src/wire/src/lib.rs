@@ -22,6 +22,7 @@ pub mod administration;
 pub mod attach;
 pub mod cluster;
 mod convert;
+pub mod dedup_keys;
 #[cfg(any(test, feature = "testing"))]
 pub mod formats;
 pub mod forward;
@@ -31,7 +32,6 @@ pub mod ids;
 pub mod link;
 pub mod metrics;
 pub mod peers;
-pub mod dedup_keys;
 pub mod raft;
 pub mod tls;
 

@@ -186,7 +186,7 @@ impl Flags {
     pub const DELAY: Flags = Flags(1 << 11);
     /// Child elements in other namespaces than those above and the content namespace.
     pub const OTHER: Flags = Flags(1 << 12);
-    /// A child that only a server may assert, regardless of who added it. See [`Envelope::take_out_asserted`].
+    /// A child that only a server may assert, regardless of who added it. See [`Envelope::strip_server_asserted`].
     pub const ASSERTED: Flags = Flags(1 << 13);
     /// XEP-0359 `<origin-id/>`.
     pub const ORIGIN_ID: Flags = Flags(1 << 14);
@@ -359,6 +359,31 @@ impl Envelope {
         self
     }
 
+    /// The id of the message's entry in a message store, or 0 if it is not stored. The field is `logged`.
+    pub fn stored_id(&self) -> u64 {
+        self.logged
+    }
+
+    /// Sets the id of the message's entry in a message store.
+    pub fn set_stored_id(&mut self, id: u64) {
+        self.logged = id;
+    }
+
+    /// The key that identifies retransmissions of this stanza. The field is `postmark`.
+    pub fn dedup_key(&self) -> DedupKey {
+        self.postmark
+    }
+
+    /// Sets the key that identifies retransmissions of this stanza.
+    pub fn set_dedup_key(&mut self, key: DedupKey) {
+        self.postmark = key;
+    }
+
+    /// Sets [`DedupKey::origin`] in the deduplication key.
+    pub fn set_dedup_origin(&mut self, origin: u64) {
+        self.postmark.origin = origin;
+    }
+
     /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::COPY) gets a different key from the original.
     pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
         let DedupKey { sender, sequence, origin } = self.postmark;
@@ -409,7 +434,8 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags = self.flags.without(Flags::MAYBE_DELIVERED | Flags::COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
+            answer.flags =
+                self.flags.without(Flags::MAYBE_DELIVERED | Flags::COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
         }
         error.write(&mut content);
         answer.content = content.into();
@@ -546,3 +572,7 @@ fn escaped_size(value: Option<&str>) -> usize {
         long => long.len() + 5 * long.bytes().filter(is_escaped).count(),
     }
 }
+
+/// The former name of [`DedupKey`].
+#[deprecated(note = "renamed to `DedupKey`")]
+pub type Postmark = DedupKey;

@@ -45,6 +45,7 @@
 
 pub mod bytestreams;
 pub mod client_state;
+mod deprecated;
 pub mod element;
 pub mod envelope;
 pub mod framing;
@@ -64,7 +65,9 @@ pub mod stream_error;
 mod text;
 
 pub use element::Element;
-pub use envelope::{Envelope, Flags, IqType, MessageType, DedupKey, PresenceType, StanzaType};
+#[allow(deprecated)]
+pub use envelope::Postmark;
+pub use envelope::{DedupKey, Envelope, Flags, IqType, MessageType, PresenceType, StanzaType};
 pub use jid::{BareJid, FullJid, Jid, JidError};
 pub use secret::Secret;
 pub use stanza_error::StanzaError;

@@ -224,6 +224,10 @@ fn wrap(count: u64) -> u32 {
     count as u32
 }
 
+/// The former name of [`HandledCountTooHigh`].
+#[deprecated(note = "renamed to `HandledCountTooHigh`")]
+pub type TooMany = HandledCountTooHigh;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -16,7 +16,7 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: &[u8]| {
     let parsed = line::Line::parse(input);
-    line::plain_text(parsed.last());
+    line::plain_text(parsed.last_parameter());
     let text = String::from_utf8_lossy(input);
     for part in line::split(&text, 100).into_iter().chain([line::one_line(&text)]) {
         assert!(!part.contains(['\r', '\n', '\0']), "{part:?}");

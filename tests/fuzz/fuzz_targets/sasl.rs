@@ -30,10 +30,10 @@ fn at_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]>)
 
 fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
     let (bindings, mechanisms) = (ChannelBindings::default(), [mechanism.name().to_owned()]);
-    let terms =
-        client::Terms { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed: &[mechanism] };
+    let allowed = &[mechanism];
+    let input = client::SelectionInput { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed };
     let (choice, credentials) = (
-        client::choose(&terms).expect("offered"),
+        client::choose(&input).expect("offered"),
         client::Credentials { username: "u".into(), password: Secret::from("p") },
     );
     let (mut exchange, _) = client::Exchange::start(&choice, &credentials, &bindings, NONCE.into());

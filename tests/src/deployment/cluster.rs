@@ -11,7 +11,7 @@ use toml::{Table, Value};
 use super::ports::free_address;
 use super::{Access, Certificate, Options, Status, settings};
 use crate::network::{Host, Network};
-use crate::process::{ProcessOptions, Process, vesta};
+use crate::process::{Process, ProcessOptions, vesta};
 use crate::{http, postgres, until};
 
 /// The initial and the maximum number of connection managers.
@@ -197,7 +197,8 @@ impl Cluster {
         for node in self.nodes() {
             let file = node.directory.join("vesta.toml");
             let text = std::fs::read_to_string(&file).expect("a configuration");
-            std::fs::write(&file, text.replace(&old_address.to_string(), &new_address.to_string())).expect("a writable file");
+            std::fs::write(&file, text.replace(&old_address.to_string(), &new_address.to_string()))
+                .expect("a writable file");
         }
     }
 
@@ -305,7 +306,8 @@ impl NodeCertificates {
     /// The certificate can't be issued.
     pub async fn issue(&self, role: &str, name: &str) {
         let directory = self.directory();
-        let arguments = ["certificates", "issue", "--role", role, "--name", name, "--authority", directory, "--out", directory];
+        let arguments =
+            ["certificates", "issue", "--role", role, "--name", name, "--authority", directory, "--out", directory];
         vesta(&arguments, "").await.expect_success();
     }
 
@@ -358,7 +360,14 @@ impl NodeFactory {
         self.start_node("connection-manager", name, place, Table::new(), extra).await
     }
 
-    async fn start_node(&self, role: &'static str, name: String, place: ProcessOptions, mut cluster: Table, extra: Table) -> Node {
+    async fn start_node(
+        &self,
+        role: &'static str,
+        name: String,
+        place: ProcessOptions,
+        mut cluster: Table,
+        extra: Table,
+    ) -> Node {
         self.certificates.issue(role, &name).await;
         let http = free_address(place.host.as_ref());
         let join = self.join_addresses.iter().map(|address| Value::String(address.to_string()));

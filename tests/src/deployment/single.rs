@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::ports::free_address;
 use super::{Access, Certificate, Options, settings};
-use crate::process::{ProcessOptions, Process};
+use crate::process::{Process, ProcessOptions};
 use crate::{http, until};
 
 /// A running `vesta serve` process, which is both connection manager and session router.
@@ -41,7 +41,8 @@ impl Single {
         options.restore_data(&data_directory(directory.path()));
         let process = launch(directory.path());
         let admin_data_directory = data_directory(directory.path());
-        let access = Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, admin_data_directory };
+        let access =
+            Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, admin_data_directory };
         let mut single = Self { process, access, http, directory };
         single.wait_until_ready().await;
         single

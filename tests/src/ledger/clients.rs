@@ -187,10 +187,21 @@ impl Clients {
     /// Makes all clients send messages until [`Clients::stop_and_drain`].
     pub fn start_sending(&mut self) {
         for member in &self.members {
-            let recipients = Recipients { sender: member.number, workload: self.workload, stalled_account: self.stalled_account.clone() };
+            let recipients = Recipients {
+                sender: member.number,
+                workload: self.workload,
+                stalled_account: self.stalled_account.clone(),
+            };
             let recorders = (member.record.clone(), self.latencies.clone());
             let (run_id, stop) = (self.run_id.clone(), self.stop.clone());
-            self.tasks.spawn(send_messages(member.client.clone(), recipients, run_id, recorders, self.workload.message_interval, stop));
+            self.tasks.spawn(send_messages(
+                member.client.clone(),
+                recipients,
+                run_id,
+                recorders,
+                self.workload.message_interval,
+                stop,
+            ));
         }
     }
 
@@ -416,7 +427,8 @@ impl Recipients {
             return (stalled_account, account(stalled_account).into());
         }
         if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY) && self.workload.offline_accounts > 0 {
-            let offline = self.workload.pairs * 2 + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY) as u32) % self.workload.offline_accounts;
+            let offline = self.workload.pairs * 2
+                + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY) as u32) % self.workload.offline_accounts;
             return (offline, account(offline).into());
         }
         let contact = self.sender ^ 1;

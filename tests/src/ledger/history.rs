@@ -12,7 +12,12 @@ impl History {
     /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to.
     /// `sender_events` has all occupants' events, of which only those about their own messages are used. `occupant_events` has this
     /// occupant's events in the room.
-    pub fn for_room(room: u32, sender_events: impl IntoIterator<Item = Event>, occupant_events: Vec<Event>, archive: &[Row]) -> Self {
+    pub fn for_room(
+        room: u32,
+        sender_events: impl IntoIterator<Item = Event>,
+        occupant_events: Vec<Event>,
+        archive: &[Row],
+    ) -> Self {
         let mut accounts = BTreeMap::<u32, Account>::new();
         for event in sender_events {
             let sender = match event {

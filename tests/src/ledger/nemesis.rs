@@ -6,8 +6,8 @@ use tokio::process::Command;
 use tokio::time::Instant;
 
 use super::clients::Clients;
-use super::wait_for_evidence;
 use super::relay::Relay;
+use super::wait_for_evidence;
 use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
 use crate::{http, postgres};
@@ -159,7 +159,10 @@ impl Testbed {
             }
             Fault::PauseManager => {
                 let manager = self.busiest_manager();
-                self.expect_disconnection(async |testbed| testbed.cluster.managers[manager].process.signal("STOP").await).await;
+                self.expect_disconnection(async |testbed| {
+                    testbed.cluster.managers[manager].process.signal("STOP").await
+                })
+                .await;
                 self.clients.wait_for_progress(0).await;
                 self.cluster.managers[manager].process.signal("CONT").await;
             }
@@ -245,7 +248,10 @@ impl Testbed {
         let router = self.busiest_router().await;
         self.crash_database().await;
         let before = self.clients.submitted();
-        wait_for_evidence("messages wait for the database", async || (self.clients.submitted() > before + BACKLOG_MESSAGES).then_some(())).await;
+        wait_for_evidence("messages wait for the database", async || {
+            (self.clients.submitted() > before + BACKLOG_MESSAGES).then_some(())
+        })
+        .await;
         self.cluster.routers[router].process.kill().await;
         self.wait_for_leader_failover(router).await;
         self.database.restart().await;
@@ -270,8 +276,10 @@ impl Testbed {
         let unacked = |clients: &Clients| clients.submitted().saturating_sub(clients.acked());
         let (before, acked) = (unacked(&self.clients), self.clients.acked());
         let stopped = postgres::Server::suspend_writer(&self.url).await;
-        wait_for_evidence("the accounts of other shards go on", async || (self.clients.acked() > acked + BACKLOG_MESSAGES).then_some(()))
-            .await;
+        wait_for_evidence("the accounts of other shards go on", async || {
+            (self.clients.acked() > acked + BACKLOG_MESSAGES).then_some(())
+        })
+        .await;
         wait_for_evidence("messages wait for a process of the database", async || {
             (unacked(&self.clients) > before + BACKLOG_MESSAGES).then_some(())
         })
@@ -315,7 +323,10 @@ impl Testbed {
     pub(super) async fn expect_disconnection(&mut self, inject: impl AsyncFnOnce(&mut Self)) {
         let before = self.clients.disconnections();
         inject(self).await;
-        wait_for_evidence("a client has lost its connection", async || (self.clients.disconnections() > before).then_some(())).await;
+        wait_for_evidence("a client has lost its connection", async || {
+            (self.clients.disconnections() > before).then_some(())
+        })
+        .await;
     }
 
     /// How many sessions have ended because their clients were too slow.
@@ -339,12 +350,20 @@ impl Testbed {
     }
 
     fn other_routers(&mut self, except: usize) -> impl Iterator<Item = &mut Node> {
-        self.cluster.routers.iter_mut().enumerate().filter(move |(number, _)| *number != except).map(|(_, router)| router)
+        self.cluster
+            .routers
+            .iter_mut()
+            .enumerate()
+            .filter(move |(number, _)| *number != except)
+            .map(|(_, router)| router)
     }
 
     /// Waits until the routers other than `failed_router` lead all shards.
     pub async fn wait_for_leader_failover(&self, failed_router: usize) {
-        wait_for_evidence("other routers lead all shards", async || self.cluster.others_lead_all_shards(failed_router).await.then_some(())).await;
+        wait_for_evidence("other routers lead all shards", async || {
+            self.cluster.others_lead_all_shards(failed_router).await.then_some(())
+        })
+        .await;
     }
 }
 

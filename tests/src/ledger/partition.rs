@@ -111,7 +111,10 @@ impl Testbed {
             }
             Partition::LargePacketLoss => {
                 network.inject_loss(Loss::LargerThan(600));
-                wait_for_evidence("large packets are lost", async || (network.dropped_packets() > MIN_LOST_PACKETS).then_some(())).await;
+                wait_for_evidence("large packets are lost", async || {
+                    (network.dropped_packets() > MIN_LOST_PACKETS).then_some(())
+                })
+                .await;
             }
             Partition::LowBandwidth => {
                 network.limit_bandwidth();
@@ -189,7 +192,10 @@ impl Testbed {
     /// Waits until more messages from any clients have been acknowledged.
     async fn wait_for_partial_progress(&self) {
         let before = self.clients.acked();
-        wait_for_evidence("others go on", async || (self.clients.acked() > before + MESSAGES_DURING_FAULT).then_some(())).await;
+        wait_for_evidence("others go on", async || {
+            (self.clients.acked() > before + MESSAGES_DURING_FAULT).then_some(())
+        })
+        .await;
     }
 }
 

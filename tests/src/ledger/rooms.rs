@@ -91,7 +91,8 @@ impl Rooms {
         let known = &LoginCache::default();
         let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, known));
         let rooms = stream::iter(filling).buffered(CONCURRENCY).collect().await;
-        let mut all = Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
+        let mut all =
+            Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
         // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
         all.probe_all().await;
         for occupant in all.rooms.iter().flatten() {
@@ -117,7 +118,15 @@ impl Rooms {
                 let offset = message_interval.mul_f64((position * rooms + number) as f64 / all as f64);
                 let first = started_at + Duration::from_secs(offset.as_secs());
                 let (client, room, record) = (client.clone(), room.clone(), record.clone());
-                let send_tasks = send_messages(client, room, line, self.run_id.clone(), record, (first, message_interval), self.stop.clone());
+                let send_tasks = send_messages(
+                    client,
+                    room,
+                    line,
+                    self.run_id.clone(),
+                    record,
+                    (first, message_interval),
+                    self.stop.clone(),
+                );
                 self.send_tasks.spawn(send_tasks);
             }
         }
@@ -143,7 +152,10 @@ impl Rooms {
                 }
             };
             if timeout(WAIT_TIMEOUT, all_received).await.is_err() {
-                panic!("room {room}: timed out waiting for all occupants to receive {line:?}: {}", describe_missed_probe(members, line));
+                panic!(
+                    "room {room}: timed out waiting for all occupants to receive {line:?}: {}",
+                    describe_missed_probe(members, line)
+                );
             }
         };
         join_all(self.rooms.iter().enumerate().map(probe_room)).await;
@@ -176,14 +188,19 @@ impl Rooms {
             for listener in members {
                 let received = received_lines(&listener.record);
                 if received != lines {
-                    let description = format!("{} has heard another order than the archive of room {room}", listener.number);
+                    let description =
+                        format!("{} has heard another order than the archive of room {room}", listener.number);
                     violations.push(Violation { rule: Rule::InOrder, description });
                     violations.extend(check(&history(room_number(room), members, &received, &archive)));
                 }
-                let membership_changes = listener.record.membership_changes.lock().expect("nobody panics with it").clone();
+                let membership_changes =
+                    listener.record.membership_changes.lock().expect("nobody panics with it").clone();
                 let seen = |description: String| format!("{} has seen in room {room}: {description}", listener.number);
-                violations
-                    .extend(membership_changes.into_iter().map(|description| Violation { rule: Rule::PresenceKept, description: seen(description) }));
+                violations.extend(
+                    membership_changes
+                        .into_iter()
+                        .map(|description| Violation { rule: Rule::PresenceKept, description: seen(description) }),
+                );
             }
         }
         self.set_settled(false);
@@ -201,7 +218,8 @@ fn describe_missed_probe(members: &[Occupant], probe: Line) -> String {
     };
     let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(line) if *line == probe));
     let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
-        let (received, seen) = (received_lines(&it.record), it.record.membership_changes.lock().expect("nobody panics with it").clone());
+        let (received, seen) =
+            (received_lines(&it.record), it.record.membership_changes.lock().expect("nobody panics with it").clone());
         format!(
             "\n  {} has heard {} messages, at last {:?}, and has seen {seen:?}",
             it.number,
@@ -213,11 +231,18 @@ fn describe_missed_probe(members: &[Occupant], probe: Line) -> String {
 }
 
 /// Creates a room, and joins its occupants one after the other.
-async fn populate_room(room: usize, occupants: usize, run_id: Arc<str>, access: &Access, known: &LoginCache) -> Vec<Occupant> {
+async fn populate_room(
+    room: usize,
+    occupants: usize,
+    run_id: Arc<str>,
+    access: &Access,
+    known: &LoginCache,
+) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
     let mut members = Vec::with_capacity(occupants);
     for position in 0..occupants {
-        let occupant = log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, known).await;
+        let occupant =
+            log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, known).await;
         if position == 0 {
             within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("it opens");
         }
@@ -226,7 +251,13 @@ async fn populate_room(room: usize, occupants: usize, run_id: Arc<str>, access: 
     members
 }
 
-async fn log_in_and_join(address: &BareJid, number: u32, run_id: Arc<str>, access: &Access, known: &LoginCache) -> Occupant {
+async fn log_in_and_join(
+    address: &BareJid,
+    number: u32,
+    run_id: Arc<str>,
+    access: &Access,
+    known: &LoginCache,
+) -> Occupant {
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(Management { resend: true, ..Management::default() });
     let config = failover_config(access, &format!("{account}/ledger"), number as usize);
@@ -294,7 +325,9 @@ async fn send_messages(
             () = stop.cancelled() => return,
         }
         record.add(history::Event::Sent(line));
-        send_groupchat(&client, &room, line, &run_id).await.unwrap_or_else(|error| panic!("{} can't speak: {error}", line.from));
+        send_groupchat(&client, &room, line, &run_id)
+            .await
+            .unwrap_or_else(|error| panic!("{} can't speak: {error}", line.from));
         record.submitted.fetch_add(1, Ordering::Relaxed);
         line.sequence += 1;
     }

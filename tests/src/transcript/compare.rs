@@ -66,7 +66,13 @@ impl Comparison<'_> {
             && self.match_children(expected, actual, bindings)
     }
 
-    fn match_attributes(self, expected: &Element, actual: &Element, bindings: &mut Bindings, is_top_level: bool) -> bool {
+    fn match_attributes(
+        self,
+        expected: &Element,
+        actual: &Element,
+        bindings: &mut Bindings,
+        is_top_level: bool,
+    ) -> bool {
         let wanted = expected.attributes().all(|(namespace, name, value)| {
             actual.attribute_namespaced(namespace, name).is_some_and(|actual| bindings.match_value(value, actual))
         });
@@ -97,7 +103,8 @@ impl Comparison<'_> {
             });
         }
         let expects_stanza_id = expected.children().any(|child| child.is(ns::STANZA_ID, "stanza-id"));
-        let actual: Vec<_> = actual.children().filter(|child| expects_stanza_id || !self.is_own_stanza_id(child)).collect();
+        let actual: Vec<_> =
+            actual.children().filter(|child| expects_stanza_id || !self.is_own_stanza_id(child)).collect();
         expected.children().count() == actual.len()
             && expected.children().zip(actual).all(|(wanted, child)| self.match_element(wanted, child, bindings, false))
     }

@@ -53,7 +53,7 @@ use std::path::Path;
 
 pub use compare::Bindings;
 pub use parse::Transcript;
-pub use runner::{run_with_bindings, run_transcript};
+pub use runner::{run_transcript, run_with_bindings};
 
 /// Loads all transcripts, sorted by name.
 ///

@@ -49,8 +49,13 @@ async fn assert_every_request_is_answered(access: &Access) {
         check_pipelined_requests(access, enable, 100, &vcard("juliet")).await;
     }
     // Request more answers than fit in the outbox.
-    check_pipelined_requests(access, Some("resume='true'"), 2_500, "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>")
-        .await;
+    check_pipelined_requests(
+        access,
+        Some("resume='true'"),
+        2_500,
+        "<iq type='get' id='{id}'><query xmlns='jabber:iq:roster'/></iq>",
+    )
+    .await;
 }
 
 #[test]

@@ -63,7 +63,10 @@ fn libstrophe_logs_in_and_sends() {
         let single = Single::start().await;
         let program = single.directory().join("send");
         let mut compiler = Command::new("cc");
-        compiler.args(["-Wall", "-Wextra", "-Werror"]).arg(test_source_path("libstrophe/send.c")).args(["-lstrophe", "-o"]);
+        compiler
+            .args(["-Wall", "-Wextra", "-Werror"])
+            .arg(test_source_path("libstrophe/send.c"))
+            .args(["-lstrophe", "-o"]);
         run_to_success(compiler.arg(&program)).await;
         let client = |is_direct: bool, port: u16, sender: &str, password: &str, body: &str| {
             let mut command = Command::new(&program);

@@ -43,8 +43,10 @@ fn subscriptions_complete_while_routers_are_stopped_and_killed() {
 /// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.
 async fn subscribe_all(users: &mut [Player], distances: Range<usize>, fault: impl Future<Output = ()>) {
     let approved = Notify::new();
-    let all =
-        users.iter_mut().enumerate().map(|(index, player)| subscribe_and_confirm(player, index, distances.clone(), &approved));
+    let all = users
+        .iter_mut()
+        .enumerate()
+        .map(|(index, player)| subscribe_and_confirm(player, index, distances.clone(), &approved));
     tokio::join!(join_all(all), async {
         approved.notified().await;
         fault.await;

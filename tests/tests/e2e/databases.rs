@@ -7,7 +7,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::postgres::{self, execute};
-use vesta_tests::process::{Output, ProcessOptions, Process, system_program, vesta_with};
+use vesta_tests::process::{Output, Process, ProcessOptions, system_program, vesta_with};
 use vesta_tests::{run, until};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
@@ -98,12 +98,11 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
         execute(&url, "ALTER SYSTEM SET ssl = on").await;
         execute(&url, "SELECT pg_reload_conf()").await;
         until("TLS to be on", async || (execute(&url, "SHOW ssl").await == "on").then_some(())).await;
-        let [right, wrong] =
-            [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
-                let file = directory.path().join(name);
-                std::fs::write(&file, pem).unwrap();
-                file.display().to_string()
-            });
+        let [right, wrong] = [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
+            let file = directory.path().join(name);
+            std::fs::write(&file, pem).unwrap();
+            file.display().to_string()
+        });
         let hostname_url = url.replace("127.0.0.1", "localhost");
         for (url, query, system_store, connects) in [
             (&url, "sslmode=require".to_owned(), &wrong, true),

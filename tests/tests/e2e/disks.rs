@@ -13,7 +13,7 @@ use vesta_tests::player::Player;
 use vesta_tests::process::ProcessOptions;
 use vesta_tests::{postgres, run, sandbox};
 
-use crate::fixtures::{MANAGER_A, MANAGER_B, retry_login, send_until_delivered, online, add_test_accounts};
+use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, online, retry_login, send_until_delivered};
 
 /// The router whose disk fails.
 pub const FAULTY_ROUTER: usize = 1;
@@ -63,7 +63,10 @@ impl SyncFaults {
 
     /// Waits until a sync has been delayed.
     async fn wait_for_delayed_sync(&self) {
-        wait_for_evidence("something is written to a slow disk", async || self.file("syncs.felt").exists().then_some(())).await;
+        wait_for_evidence("something is written to a slow disk", async || {
+            self.file("syncs.felt").exists().then_some(())
+        })
+        .await;
     }
 }
 
@@ -75,7 +78,10 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
         let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
         let place = |name: &str| {
             let is_slow = name == format!("router-{FAULTY_ROUTER}");
-            ProcessOptions { environment: if is_slow { raft_disk.environment() } else { Vec::new() }, ..ProcessOptions::default() }
+            ProcessOptions {
+                environment: if is_slow { raft_disk.environment() } else { Vec::new() },
+                ..ProcessOptions::default()
+            }
         };
         let mut cluster = Cluster::start_with_placement(3, &Options::default(), &url, place).await;
         add_test_accounts(&cluster).await;
@@ -87,7 +93,8 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
         let message = |id: &str, hint: &str| {
             format!("<message to='{}' type='chat' id='{id}'><body>Hark</body>{hint}</message>", juliet.address())
         };
-        let (stored_message, unstored_message) = (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
+        let (stored_message, unstored_message) =
+            (message("lasting", ""), message("fleeting", "<no-store xmlns='urn:xmpp:hints'/>"));
         romeo.send(&stored_message).await;
         database_disk.wait_for_delayed_sync().await;
         let mut arrived_earlier = 0;

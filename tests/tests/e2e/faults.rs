@@ -15,8 +15,10 @@ use vesta_tests::network::Network;
 use vesta_tests::player::{Incoming, Player, subscribe};
 use vesta_tests::{http, postgres, run, sandbox, until};
 
+use crate::fixtures::{
+    MANAGER_A, MANAGER_B, add_test_accounts, address, online, retry_login, send_until_delivered, start_timer,
+};
 use crate::recovery::report_durations;
-use crate::fixtures::{MANAGER_A, MANAGER_B, address, retry_login, send_until_delivered, online, start_timer, add_test_accounts};
 
 /// The message that a router logs when it loses a connection manager, whose sessions are then at risk.
 const MANAGER_LOST_LOG: &str = "connection manager lost";
@@ -32,7 +34,8 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
         let from_juliet = juliet.address().to_owned();
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
 
-        let stop_notice_timer = start_timer("until a contact sees sessions of a killed connection manager as unavailable");
+        let stop_notice_timer =
+            start_timer("until a contact sees sessions of a killed connection manager as unavailable");
         cluster.managers[MANAGER_B].process.kill().await;
         romeo
             .wait_for("Juliet to be unavailable", |it| {
@@ -129,8 +132,8 @@ pub async fn partition_minority(times: usize) {
         let answered = || answers.load(Relaxed);
         until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
 
-        let hosts =
-            [&cluster.routers[0], &cluster.managers[MANAGER_B]].map(|node| node.place.host.clone().expect("it has one"));
+        let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
+            .map(|node| node.place.host.clone().expect("it has one"));
         network.isolate(&hosts.each_ref());
         let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
         until("the majority to lead every shard", async || {
@@ -186,7 +189,8 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
         database.crash().await;
 
         // A request that needs the database gets a temporary error.
-        let answer = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
+        let answer =
+            romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
         assert_eq!(answer.attribute("type"), Some("error"), "{answer:?}");
         let error = answer.children().find(|child| child.name() == "error").expect("an error");
         assert_eq!(error.attribute("type"), Some("wait"), "{answer:?}");
@@ -228,7 +232,8 @@ fn f11_requests_wait_out_a_short_database_outage() {
         let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
         database.crash().await;
 
-        let store_request = romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
+        let store_request =
+            romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
         let outage = async {
             until("a router to miss its database", async || {
                 http::get(cluster.routers[0].http, "/readyz").await.filter(|(status, _)| *status != 200)
@@ -236,10 +241,12 @@ fn f11_requests_wait_out_a_short_database_outage() {
             .await;
             database.restart().await;
         };
-        let (store_request, tybalt, ()) = tokio::join!(store_request, online(&cluster, "tybalt", "street", MANAGER_B), outage);
+        let (store_request, tybalt, ()) =
+            tokio::join!(store_request, online(&cluster, "tybalt", "street", MANAGER_B), outage);
         assert_eq!(store_request.attribute("type"), Some("result"), "{store_request:?}");
         assert!(tybalt.is_bound());
-        let read = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
+        let read =
+            romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
         assert_eq!(read.attribute("type"), Some("result"), "{read:?}");
     });
 }
@@ -254,8 +261,10 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
         let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
         let cluster = Cluster::start_with(&large_quota).await;
         add_test_accounts(&cluster).await;
-        let (mut romeo, mut juliet) =
-            (online(&cluster, "romeo", "orchard", MANAGER_A).await, online(&cluster, "juliet", "balcony", MANAGER_B).await);
+        let (mut romeo, mut juliet) = (
+            online(&cluster, "romeo", "orchard", MANAGER_A).await,
+            online(&cluster, "juliet", "balcony", MANAGER_B).await,
+        );
         let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for number in 0..WRITERS {
             let name = address(&format!("writer-{number}"));
@@ -264,7 +273,8 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
             flood_tasks.spawn(send_in_loop(client, address("tybalt")));
             flood_tasks.spawn(count_acks(events, handled.clone()));
         }
-        let wait_for_count = async |count| until("the storm", async || (handled.load(Relaxed) >= count).then_some(())).await;
+        let wait_for_count =
+            async |count| until("the storm", async || (handled.load(Relaxed) >= count).then_some(())).await;
         wait_for_count(WRITERS * UNACKED_PER_WRITER).await;
         let mut not_blocked = 0;
         for _ in 0..20 {
@@ -342,7 +352,8 @@ fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
         for name in ["romeo", "juliet"] {
             single.access.add_user(&address(name)).await;
         }
-        let (romeo, juliet) = (single.access.client(&address("romeo"), MANAGER_A), single.access.client(&address("juliet"), MANAGER_A));
+        let (romeo, juliet) =
+            (single.access.client(&address("romeo"), MANAGER_A), single.access.client(&address("juliet"), MANAGER_A));
         subscribe(&romeo, &juliet, true).await;
         single.process.kill().await;
         single.restart().await;

@@ -15,7 +15,8 @@ pub async fn add_test_accounts(cluster: &Cluster) {
     for name in ["romeo", "juliet", "tybalt"] {
         cluster.access.add_user(&address(name)).await;
     }
-    let (romeo, juliet) = (cluster.access.client(&address("romeo"), MANAGER_A), cluster.access.client(&address("juliet"), MANAGER_B));
+    let (romeo, juliet) =
+        (cluster.access.client(&address("romeo"), MANAGER_A), cluster.access.client(&address("juliet"), MANAGER_B));
     subscribe(&romeo, &juliet, true).await;
 }
 

@@ -4,9 +4,9 @@ use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
+use crate::fixtures::address;
 use crate::login::to_xml;
 use crate::plugins::ctl;
-use crate::fixtures::address;
 
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// PEP nodes, each named after its access model. The last one is open, but bans the user under test.
@@ -88,8 +88,9 @@ fn account_removal_revokes_grants_and_keeps_bans_of_a_disabled_module() {
         ctl(access, &format!("user remove {}", address("ben"))).await;
         let mut recreated = new_user(access, "ben").await;
         ctl(access, "setting reset modules.muc.enabled").await;
-        let answer =
-            recreated.send_iq(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>").await;
+        let answer = recreated
+            .send_iq(&format!("type='get' to='{room}'"), "<query xmlns='http://jabber.org/protocol/muc#owner'/>")
+            .await;
         assert!(to_xml(&answer).contains("<forbidden"), "{}", to_xml(&answer));
         assert!(ctl(access, &format!("room affiliations {hall}")).await.contains("ben@vesta.example\toutcast"));
     });

@@ -6,7 +6,7 @@ use std::path::Path;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{ProcessOptions, Process, binary, system_program};
+use vesta_tests::process::{Process, ProcessOptions, binary, system_program};
 use vesta_tests::{http, run, until, within};
 
 /// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
@@ -77,7 +77,8 @@ fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
             binary().display()
         );
         let log = server.directory().join("limited.log");
-        let mut limited = Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &ProcessOptions::default());
+        let mut limited =
+            Process::start_program("vesta", Path::new("sh"), &["-c", &script], &log, &ProcessOptions::default());
         limited.wait_for_log("clients can connect").await;
         let mut open = Vec::new();
         for _ in 0..600 {

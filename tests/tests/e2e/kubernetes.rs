@@ -43,7 +43,8 @@ impl StepReporter<'_> {
     async fn finish_step(&mut self, step: &str, routers: usize, managers: usize) {
         self.release.wait_until_settled(routers, managers).await;
         self.workload.wait_for_progress(100).await;
-        let moved = self.workload.disconnections() - std::mem::replace(&mut self.disconnections, self.workload.disconnections());
+        let moved = self.workload.disconnections()
+            - std::mem::replace(&mut self.disconnections, self.workload.disconnections());
         let slowest = self.workload.take_latencies().into_iter().max().unwrap_or_default();
         println!("{step}: {:.0?}, slowest message {slowest:.2?}, {moved} clients moved", self.started.elapsed());
         self.started = Instant::now();

@@ -12,9 +12,9 @@ use vesta_tests::ledger::check::{Archives, Rule, Summary, check, check_with, sum
 use vesta_tests::ledger::clients::{Clients, Workload};
 use vesta_tests::ledger::history::History;
 use vesta_tests::ledger::nemesis::{self, Fault, Testbed};
+use vesta_tests::ledger::number_from_env;
 use vesta_tests::ledger::partition::Partition;
 use vesta_tests::ledger::relay::Relay;
-use vesta_tests::ledger::number_from_env;
 use vesta_tests::network::Network;
 use vesta_tests::process::ProcessOptions;
 use vesta_tests::redis::Redis;
@@ -102,7 +102,12 @@ fn plan_faults<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
 }
 
 /// Sets up clients that connect to the cluster through relays. Each client sends a message every `send_interval`.
-pub async fn build_scene(cluster: Cluster, database: postgres::Server, url: String, send_interval: Duration) -> Testbed {
+pub async fn build_scene(
+    cluster: Cluster,
+    database: postgres::Server,
+    url: String,
+    send_interval: Duration,
+) -> Testbed {
     let (relays, access) = start_relays(&cluster.access).await;
     let plan = Workload { pairs: 16, offline_accounts: 8, message_interval: send_interval };
     let run = format!("c{}", number_from_env("VESTA_LEDGER_SEED", 4));
@@ -160,9 +165,14 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
         // only be in its archive.
         let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
         let cluster = Cluster::start_on_database(&large_quota, &url).await;
-        let stats = run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault).await;
+        let stats =
+            run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+                .await;
         let has_all_faults = Fault::ALL.iter().all(|fault| faults.contains(fault));
-        assert!(stats.resumptions > 0 || !has_all_faults, "no session was resumed after its connection was lost: {stats:?}");
+        assert!(
+            stats.resumptions > 0 || !has_all_faults,
+            "no session was resumed after its connection was lost: {stats:?}"
+        );
     });
 }
 
@@ -173,7 +183,9 @@ fn short_run_of_kills() {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let stats = run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault).await;
+        let stats =
+            run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+                .await;
         assert!(stats.resumptions > 0, "the run is invalid: no session was resumed: {stats:?}");
     });
 }
@@ -184,7 +196,8 @@ fn nothing_acknowledged_is_lost_without_archives() {
     run(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
         let (database, url) = postgres::Server::start().await;
-        let cluster = Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
+        let cluster =
+            Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
         let scene = build_scene(cluster, database, url, SEND_INTERVAL).await;
         let history = Box::pin(record_history(scene, Archives::None, &faults, Testbed::inject_fault)).await;
         println!("{:#?}", summary(&history));
@@ -255,7 +268,8 @@ async fn fail_over(is_synchronous: bool) -> History {
     let cluster = Cluster::start_on_database(&Options::default(), &url).await;
     for (loss, is_survived) in [("crash", true), ("failover", is_synchronous)] {
         let expected_metric = format!("vesta_router_database_durable{{loss=\"{loss}\"}} {}", u8::from(is_survived));
-        let has_metric = async || http::get(cluster.routers[0].http, "/metrics").await.filter(|it| it.1.contains(&expected_metric));
+        let has_metric =
+            async || http::get(cluster.routers[0].http, "/metrics").await.filter(|it| it.1.contains(&expected_metric));
         until("the metric that says what the database promises", has_metric).await;
     }
     let fail = async |scene: &mut Testbed, _| {
@@ -268,7 +282,13 @@ async fn fail_over(is_synchronous: bool) -> History {
         scene.database.restart().await;
         scene.database.assert_commit_blocks().await;
     };
-    Box::pin(record_history(build_scene(cluster, primary, url, SEND_INTERVAL).await, Archives::Enabled, &["failover"], fail)).await
+    Box::pin(record_history(
+        build_scene(cluster, primary, url, SEND_INTERVAL).await,
+        Archives::Enabled,
+        &["failover"],
+        fail,
+    ))
+    .await
 }
 
 #[test]
@@ -324,7 +344,10 @@ fn every_session_survives_a_rolling_drain_of_connection_managers() {
         workload.stop_and_drain().await;
         let history = workload.into_history(Archives::Enabled).await;
         let stats = summary(&history);
-        assert!(stats.resumptions >= 2 * plan.pairs as usize, "the run is invalid: not everybody had to move: {stats:?}");
+        assert!(
+            stats.resumptions >= 2 * plan.pairs as usize,
+            "the run is invalid: not everybody had to move: {stats:?}"
+        );
         assert_eq!(stats.new_sessions, 0, "{stats:?}");
         assert_no_violations(&history);
     });

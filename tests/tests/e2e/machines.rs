@@ -15,13 +15,13 @@ use tokio::task::JoinSet;
 use vesta_client::Config;
 use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
 use vesta_tests::ledger::nemesis::{ElectionMonitor, Testbed};
-use vesta_tests::ledger::{wait_for_evidence, number_from_env};
+use vesta_tests::ledger::{number_from_env, wait_for_evidence};
 use vesta_tests::player::Player;
 use vesta_tests::{http, postgres, run, sandbox, until, within};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, shell, start_cluster_with_users};
-use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, build_scene};
-use crate::fixtures::{MANAGER_A, MANAGER_B, address, send_until_delivered, online, add_test_accounts};
+use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, address, online, send_until_delivered};
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, build_scene, run_with_faults};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
 async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
@@ -205,7 +205,8 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
         };
         println!("after {} guests: {refusal}", guests.len());
         assert!(refusal.contains("resource-constraint"), "{refusal}");
-        let refused = http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
+        let refused =
+            http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
         assert!(refused > Some(0), "it was refused for another reason");
         send_until_delivered(&mut romeo, &mut juliet).await;
         send_until_delivered(guests.last_mut().expect("some were let in"), &mut juliet).await;

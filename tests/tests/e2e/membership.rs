@@ -80,7 +80,9 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
         wait_until_not_ready(&cluster.routers[2], &unreachable_address).await;
         let text = until("the status to name the address", async || {
             let text = cluster.access.ctl_with_retry(&["cluster", "status"], "").await;
-            text.lines().any(|line| line.contains("router-2 is not ready") && line.contains(&unreachable_address)).then_some(text)
+            text.lines()
+                .any(|line| line.contains("router-2 is not ready") && line.contains(&unreachable_address))
+                .then_some(text)
         });
         assert!(!text.await.contains("every shard is in its place"));
         assert_eq!(status(&cluster).await["settled"], false);
@@ -134,7 +136,8 @@ fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
 fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
     run(async {
         let url = postgres::create_database().await;
-        let mut cluster = Cluster::start_with_routers(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
+        let mut cluster =
+            Cluster::start_with_routers(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
         let first = status(&cluster).await["cluster"].clone();
 

@@ -6,7 +6,7 @@ use tokio::process::Command;
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, Process, system_program};
+use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{postgres, run, until};
 
 const SERVICE: &str = "pubsub.vesta.example";
@@ -31,7 +31,10 @@ async fn expect_stanza(player: &mut Player, words: &str) -> Element {
 
 async fn pubsub(player: &mut Player, kind: &str, request: &str) -> Element {
     player
-        .send_iq(&format!("type='{kind}' to='{SERVICE}'"), &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
+        .send_iq(
+            &format!("type='{kind}' to='{SERVICE}'"),
+            &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB),
+        )
         .await
 }
 
@@ -97,7 +100,10 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
             (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await, new_user(access, "app", 1).await);
         assert_result(
             &juliet
-                .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()))
+                .send_iq(
+                    "type='set'",
+                    &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='phone'/>", app.address()),
+                )
                 .await,
         );
         for player in [&mut romeo, &mut juliet] {

@@ -12,7 +12,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, free_address};
 use vesta_tests::ledger::clients::{Clients, Workload};
 use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::otlp::Receiver;
-use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
 use vesta_tests::{http, postgres, run, until};
 
@@ -50,7 +50,10 @@ fn dashboard_queries() -> [Vec<String>; 2] {
         ["$namespace", "$job", "$instance"].iter().fold(text, |text, variable| text.replace(variable, ".*"))
     };
     let targets = dashboards.iter().flat_map(|it| list(&it["panels"])).flat_map(|panel| list(&panel["targets"]));
-    [targets.map(query).collect(), dashboards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect()]
+    [
+        targets.map(query).collect(),
+        dashboards.iter().flat_map(|it| list(&it["annotations"]["list"])).map(query).collect(),
+    ]
 }
 
 /// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so every query must
@@ -149,7 +152,8 @@ fn metrics_keep_their_names_through_the_collector() {
             "--set=service.telemetry.metrics.level=none",
         ];
         let (program, log) = (std::env::var("VESTA_TEST_COLLECTOR").unwrap(), directory.path().join("log"));
-        let mut collector = Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
+        let mut collector =
+            Process::start_program("otelcol", Path::new(&program), &arguments, &log, &ProcessOptions::default());
         collector.wait_for_log("Everything is ready").await;
 
         // Routers export over gRPC, and connection managers over HTTP.
@@ -166,9 +170,12 @@ fn metrics_keep_their_names_through_the_collector() {
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
             ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
         };
-        let cluster = Cluster::start_with_placement(3, &Options::default(), &postgres::create_database().await, place).await;
-        let (exported, direct) =
-            (Prometheus::start_scraping([scraped]).await, Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await);
+        let cluster =
+            Cluster::start_with_placement(3, &Options::default(), &postgres::create_database().await, place).await;
+        let (exported, direct) = (
+            Prometheus::start_scraping([scraped]).await,
+            Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await,
+        );
         check_queries(&cluster, &exported).await;
 
         let names = async |prometheus: &Prometheus| -> BTreeSet<String> {

@@ -108,7 +108,8 @@ fn rooms_are_administered_by_ctl() {
         assert!(again.code != Some(0) && again.stderr.contains("is there already"), "{again:?}");
 
         let mut player = Player::online("romeo", ctl.client(&format!("{romeo}/orchard"), 0)).await;
-        let join_presence = format!("<presence to='{room}/romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
+        let join_presence =
+            format!("<presence to='{room}/romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
         player.send(&join_presence).await;
         let refused = player.wait_for("the refusal", |it| it.attribute("type") == Some("error")).await;
         assert!(

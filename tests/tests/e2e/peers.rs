@@ -37,7 +37,8 @@ async fn run_for_output(command: &mut Command) -> String {
 /// SHA-256 of a certificate.
 pub async fn fingerprint(certificate: &Path) -> [u8; 32] {
     let mut openssl = Command::new("openssl");
-    let printed = run_for_output(openssl.args(["x509", "-noout", "-fingerprint", "-sha256", "-in"]).arg(certificate)).await;
+    let printed =
+        run_for_output(openssl.args(["x509", "-noout", "-fingerprint", "-sha256", "-in"]).arg(certificate)).await;
     let digits = printed.trim().rsplit('=').next().unwrap_or_default().split(':');
     let bytes: Vec<u8> = digits.map(|pair| u8::from_str_radix(pair, 16).expect("hexadecimal digits")).collect();
     bytes.try_into().expect("32 bytes")
@@ -46,7 +47,8 @@ pub async fn fingerprint(certificate: &Path) -> [u8; 32] {
 impl Prosody {
     async fn start() -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-peer").tempdir().expect("a directory");
-        let script_output = run_for_output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
+        let script_output =
+            run_for_output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
         let address = script_output.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
         let address = address.and_then(|address| address.parse().ok()).expect("it prints where it listens");
         let fingerprint = fingerprint(&directory.path().join("clients.pem")).await;

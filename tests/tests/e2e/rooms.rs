@@ -12,8 +12,8 @@
 use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, DOMAIN, Options};
-use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::ledger::number_from_env;
+use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::{postgres, run};
 
 /// P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every message.
@@ -21,7 +21,8 @@ use vesta_tests::{postgres, run};
 fn rooms_survive_the_loss_of_server_processes() {
     run(async {
         let (rooms, occupants) = (number_from_env("VESTA_ROOMS", 4), number_from_env("VESTA_OCCUPANTS", 8));
-        let send_interval = Duration::from_secs_f64((rooms * occupants) as f64 / number_from_env("VESTA_PACE", 64) as f64);
+        let send_interval =
+            Duration::from_secs_f64((rooms * occupants) as f64 / number_from_env("VESTA_PACE", 64) as f64);
         let database = postgres::create_database().await;
         let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;
         cluster.access.add_user(&format!("occupant-0@{DOMAIN}")).await;

@@ -174,7 +174,8 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
         let lost: Vec<_> = cluster.routers[3..].iter().map(|router| router.name.clone()).collect();
         let status = cluster.status().await;
         let is_lost = |router: &&u64| lost.contains(&status.routers[router].name);
-        let shards_without_quorum = status.shards.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
+        let shards_without_quorum =
+            status.shards.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
         assert!(shards_without_quorum > 0, "the run is invalid: no shard loses its majority: {status:?}");
         for router in &mut cluster.routers[3..] {
             router.process.kill().await;
@@ -314,7 +315,10 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
             cluster.wait_until_settled().await;
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
             let status = cluster.status().await;
-            assert!(status.imbalance(|it| it.replica_count) <= 1 && status.imbalance(|it| it.leader_count) <= 1, "{status:#?}");
+            assert!(
+                status.imbalance(|it| it.replica_count) <= 1 && status.imbalance(|it| it.leader_count) <= 1,
+                "{status:#?}"
+            );
             print_step(&workload, &format!("{routers} routers have settled"));
         }
         for router in 0..cluster.routers.len() {
@@ -366,7 +370,11 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
                 node.restart();
                 node.wait_until_ready().await;
                 workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-                println!("{} {step}, the slowest message took {:?}", node.name, workload.take_latencies().into_iter().max());
+                println!(
+                    "{} {step}, the slowest message took {:?}",
+                    node.name,
+                    workload.take_latencies().into_iter().max()
+                );
             }
         }
         cluster.wait_until_settled().await;

@@ -7,7 +7,7 @@ use vesta_client::xmpp::Element;
 use vesta_client::xmpp::sasl::Mechanism;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single};
 use vesta_tests::player::{Incoming, Player, stream_header};
-use vesta_tests::raw::{TlsOffer, RawConnection, direct_tls};
+use vesta_tests::raw::{RawConnection, TlsOffer, direct_tls};
 use vesta_tests::{run, within};
 
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's

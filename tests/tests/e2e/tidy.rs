@@ -124,7 +124,9 @@ fn every_cited_threat_and_fault_has_a_row() {
         let Ok(text) = std::fs::read_to_string(root.join(&file)) else { continue };
         for (index, line) in text.lines().enumerate() {
             let prose = if file.ends_with(".md") { line } else { line.split_once("//").map_or("", |(_, rest)| rest) };
-            for id in prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_threat_or_fault_id(word)) {
+            for id in
+                prose.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|word| is_threat_or_fault_id(word))
+            {
                 citations += 1;
                 if !defined.contains(id) {
                     undefined.push(format!("{file}:{}: {id}", index + 1));

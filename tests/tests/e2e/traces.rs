@@ -6,7 +6,7 @@ use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options};
 use vesta_tests::otlp::{Receiver, Span};
 use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{postgres, run, until};
 
 const BODY: &str = "wherefore art thou";
@@ -18,9 +18,14 @@ async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
     );
     let variables =
         [("OTEL_BSP_SCHEDULE_DELAY", "100"), ("OTEL_LOGS_EXPORTER", "none"), ("OTEL_METRICS_EXPORTER", "none")];
-    let place =
-        ProcessOptions { environment: variables.map(|(name, value)| (name.into(), value.into())).into(), ..ProcessOptions::default() };
-    Cluster::start_with_placement(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| place.clone()).await
+    let place = ProcessOptions {
+        environment: variables.map(|(name, value)| (name.into(), value.into())).into(),
+        ..ProcessOptions::default()
+    };
+    Cluster::start_with_placement(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| {
+        place.clone()
+    })
+    .await
 }
 
 async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> Player {
@@ -76,7 +81,8 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
             player.send_iq(&format!("type='set' to='{room}'"), &form).await;
         }
         chat(&mut romeo, &room, "groupchat", &mut juliet).await;
-        let room_nodes = async || nodes(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
+        let room_nodes =
+            async || nodes(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
         until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
 
         let spans = receiver.received().spans.clone();
@@ -136,8 +142,10 @@ fn standard_variables_configure_the_export_of_all_signals_over_http() {
             ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let (place, data) =
-            (ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }, directory.path().join("data"));
+        let (place, data) = (
+            ProcessOptions { environment: variables.into(), ..ProcessOptions::default() },
+            directory.path().join("data"),
+        );
         let mut server = Process::start(
             "vesta",
             &["serve", "--data", data.to_str().unwrap()],

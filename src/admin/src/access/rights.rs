@@ -47,7 +47,8 @@ impl Admin {
             return Ok(Some(Grant::ALL));
         }
         // A role from single sign-on applies only to the console session of that login.
-        let granted = self.roles(Some(account), "").await?.into_iter().find(|assignment| assignment.provider != oidc::NAME);
+        let granted =
+            self.roles(Some(account), "").await?.into_iter().find(|assignment| assignment.provider != oidc::NAME);
         Ok(granted.map(|assignment| assignment.grant))
     }
 

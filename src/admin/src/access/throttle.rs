@@ -45,7 +45,9 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return Ok(());
         }
-        match self.increment_counter(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await? > SSO_REQUESTS_PER_ADDRESS {
+        match self.increment_counter(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await?
+            > SSO_REQUESTS_PER_ADDRESS
+        {
             true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),
             false => Ok(()),
         }

@@ -145,7 +145,8 @@ impl Admin {
     }
 
     async fn has_administrator(&self) -> Result<bool> {
-        let is_administrator = |assignment: &RoleAssignment| assignment.grant == Grant::ALL && assignment.provider != oidc::NAME;
+        let is_administrator =
+            |assignment: &RoleAssignment| assignment.grant == Grant::ALL && assignment.provider != oidc::NAME;
         Ok(!self.config.admins.is_empty() || self.roles(None, "").await?.iter().any(is_administrator))
     }
 

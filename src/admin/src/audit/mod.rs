@@ -39,7 +39,13 @@ pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     Value::Object(entries.collect()).to_string()
 }
 
-pub(crate) async fn begin(admin: &Admin, caller: &Caller, command: &str, domain: &str, input: &str) -> Result<PendingEntry> {
+pub(crate) async fn begin(
+    admin: &Admin,
+    caller: &Caller,
+    command: &str,
+    domain: &str,
+    input: &str,
+) -> Result<PendingEntry> {
     let mut entry = Entry {
         actor: caller.name.clone(),
         command: command.into(),

@@ -70,7 +70,12 @@ pub(crate) async fn apply(admin: &Admin, account: &BareJid, scope: ErasureScope<
 }
 
 /// Pseudonymizes one batch of entries. Returns how many were out of scope, and the cursor of the next batch.
-async fn pseudonymize_batch(admin: &Admin, erasure: &Erasure<'_>, scope: ErasureScope<'_>, after: u64) -> Result<(u64, Option<u64>)> {
+async fn pseudonymize_batch(
+    admin: &Admin,
+    erasure: &Erasure<'_>,
+    scope: ErasureScope<'_>,
+    after: u64,
+) -> Result<(u64, Option<u64>)> {
     for _ in 0..ATTEMPTS_MAX {
         let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
         let (mut skipped, mut is_complete) = (0, true);
@@ -85,7 +90,8 @@ async fn pseudonymize_batch(admin: &Admin, erasure: &Erasure<'_>, scope: Erasure
             return Ok((skipped, next));
         }
     }
-    Err(ErrorKind::Conflict.with_detail("other commands keep changing the account's audit entries; run the command again"))
+    Err(ErrorKind::Conflict
+        .with_detail("other commands keep changing the account's audit entries; run the command again"))
 }
 
 struct Erasure<'a> {
@@ -99,7 +105,8 @@ impl Erasure<'_> {
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
         let recorded = old.subjects.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
         let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find(old, self.default_domain));
-        let matching = Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
+        let matching =
+            Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
         if matching.is_empty() {
             return None;
         }
@@ -171,7 +178,8 @@ impl Erasure<'_> {
 
 /// Erases the personal data of the account named in `subject_field`. Field names and property keys are kept.
 fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subject], subject_field: &str) {
-    let rows = PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
+    let rows =
+        PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
     for field in rows.flat_map(|(.., fields)| *fields) {
         for text in input.get_mut(*field).map(|value| free_texts(field, value, subjects)).unwrap_or_default() {
             replace_quoted(&mut entry.outcome, text, ERASED);

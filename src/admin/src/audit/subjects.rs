@@ -72,7 +72,8 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
 
 /// Derives an entry's subjects from its actor and input, so it also works for entries that were stored without subjects.
 pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
-    let subject = |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
+    let subject =
+        |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
     let mut subjects = Vec::from_iter(find_in_actor(&entry.actor).map(|found| subject(None, 0, found)));
     let domain = if entry.domain.is_empty() { default_domain } else { &entry.domain };
     // An input that is not an object has no fields.
@@ -81,8 +82,9 @@ pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     for (field, mut value) in input {
         let Some(syntax) = field_syntax(&entry.command, &field) else { continue };
         for (item, text) in strings_mut(&mut value).into_iter().enumerate() {
-            subjects
-                .extend(find_in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)));
+            subjects.extend(
+                find_in_text(text, syntax, &domain).into_iter().map(|it| subject(Some(field.clone()), item, it)),
+            );
         }
     }
     subjects
@@ -126,7 +128,9 @@ fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
         && let Some(close) = xml[open + 1..].find(&xml[open..=open]).map(|offset| open + 1 + offset)
     {
         match xml[position..open].rsplit(' ').next() {
-            Some("jid=" | "creator=" | "by=" | "from=" | "to=") => found.extend(parse_address(xml, open + 1..close, None)),
+            Some("jid=" | "creator=" | "by=" | "from=" | "to=") => {
+                found.extend(parse_address(xml, open + 1..close, None))
+            }
             Some("username=") => found.extend(parse_address(xml, open + 1..close, Some(domain))),
             _ => {}
         }

@@ -99,7 +99,8 @@ async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Do
         .collect();
     for assignment in call.roles(account, domain_or_empty(domain)).await? {
         if domain.is_some() || !call.config.admins.contains(&assignment.account) {
-            let (Grant { role, domain }, provider) = (assignment.grant, Some(assignment.provider).filter(|it| !it.is_empty()));
+            let (Grant { role, domain }, provider) =
+                (assignment.grant, Some(assignment.provider).filter(|it| !it.is_empty()));
             holders.push(Holder {
                 account: assignment.account.to_string(),
                 role,
@@ -113,8 +114,10 @@ async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Do
 }
 
 async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
-    let found = role_holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
-    listing.sort_and_page(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
+    let found =
+        role_holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
+    listing
+        .sort_and_page(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
 }
 
 /// Returns the account's highest role among those that the caller may see.
@@ -136,7 +139,9 @@ struct NewRole {
 
 fn check_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
-        return Err(ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, and the file wins")));
+        return Err(
+            ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, and the file wins"))
+        );
     }
     if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
 }
@@ -223,7 +228,8 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
             last_used: Some(stored.used_at).filter(|time| *time > 0).map(Time),
         })
     };
-    let tokens = call.store.api_tokens(domain_or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
+    let tokens =
+        call.store.api_tokens(domain_or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
     Ok(paging.select(tokens, |token| format!("{} {}", token.name, token.id)))
 }
 
@@ -287,5 +293,7 @@ struct SetupLink {
 
 async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
     let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
-    Ok(SetupLink { link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))? })
+    Ok(SetupLink {
+        link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))?,
+    })
 }

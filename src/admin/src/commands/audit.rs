@@ -39,7 +39,8 @@ struct Entry {
 
 async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
     let text = search.as_deref().unwrap_or_default().trim();
-    let rows = call.store.audit_page(domain_or_empty(&domain), text, paging.start_number()?, paging.fetch_limit()).await?;
+    let rows =
+        call.store.audit_page(domain_or_empty(&domain), text, paging.start_number()?, paging.fetch_limit()).await?;
     let entry = |ListedEntry { id, at, actor, via, command, input, outcome }| Entry {
         time: Time(at),
         actor,

@@ -218,7 +218,8 @@ struct Warnings {
 }
 
 async fn warnings(call: Call, Warnings { search }: Warnings) -> Result<Page<Warning>> {
-    let mut warnings: Vec<_> = call.query_all_routers::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
+    let mut warnings: Vec<_> =
+        call.query_all_routers::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
     for (node, report) in call.nodes.reports() {
         warnings.extend(report.warnings.into_iter().map(|warning| Warning { node: node.clone(), ..warning }));
     }

@@ -125,9 +125,8 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
     for domain in [name.to_string()].into_iter().chain(room_services) {
         if let Some(record) = call.store.accounts(domain.as_str(), None, 1).await?.first() {
-            return Err(
-                ErrorKind::Conflict.with_detail(format!("{name} still has accounts or rooms, such as {}", record.account))
-            );
+            return Err(ErrorKind::Conflict
+                .with_detail(format!("{name} still has accounts or rooms, such as {}", record.account)));
         }
     }
     check_stored_data(&call, name.as_str(), HOST, None).await?;

@@ -61,10 +61,8 @@ pub(super) fn register(registry: &mut Registry) {
 /// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     match call.caller.grant.domain {
-        Some(_) => {
-            Err(ErrorKind::Forbidden
-                .with_detail("only an administrator of all domains can change or test how users log in"))
-        }
+        Some(_) => Err(ErrorKind::Forbidden
+            .with_detail("only an administrator of all domains can change or test how users log in")),
         None => Ok(()),
     }
 }
@@ -153,7 +151,8 @@ async fn configure(
     secret: (&str, Option<Password>),
 ) -> Result<Done> {
     require_all_domains(call)?;
-    let (before, settings) = (current_values(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
+    let (before, settings) =
+        (current_values(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
     let key = |name: &str| {
         format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
     };
@@ -180,9 +179,8 @@ async fn configure(
     if let Some(file_setting) =
         settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
     {
-        return Err(
-            ErrorKind::Conflict.with_detail(format!("the configuration file sets {}, and the file wins", file_setting.key))
-        );
+        return Err(ErrorKind::Conflict
+            .with_detail(format!("the configuration file sets {}, and the file wins", file_setting.key)));
     }
     // The provider is enabled last, when its settings are complete.
     changes.sort_by_key(|(key, _)| key == PROVIDERS);

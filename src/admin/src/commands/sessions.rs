@@ -120,8 +120,7 @@ pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, lim
     filter.visit(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {
         let jid = session.jid.as_str();
         if jid >= from
-            && (page.len() < limit
-                || page.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
+            && (page.len() < limit || page.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
         {
             page.insert(jid.to_owned(), (session.clone(), manager.to_owned(), shard.0, is_resumable, is_detached));
             if page.len() > limit {
@@ -162,7 +161,8 @@ struct List {
 
 async fn list(call: Call, List { filter, paging }: List) -> Result<Page<Row>> {
     let request = Request::Sessions { filter, from: paging.start_key().into(), limit: paging.fetch_limit() as usize };
-    Ok(paging.select(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
+    Ok(paging
+        .select(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
 }
 
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
@@ -198,7 +198,8 @@ struct OneSession {
 
 async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
     let filter = Filter { account: Some(Account(session.to_bare())), ..Filter::default() };
-    let rows = call.query_all_routers::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
+    let rows =
+        call.query_all_routers::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
     rows.into_iter()
         .flatten()
         .find(|row| row.session == session.as_str())
@@ -206,8 +207,11 @@ async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
-    call.run_account_action(&session.to_bare(), AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) })
-        .await?;
+    call.run_account_action(
+        &session.to_bare(),
+        AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
+    )
+    .await?;
     done(format!("Closed {session}."))
 }
 
@@ -250,8 +254,9 @@ pub(crate) async fn local_broadcast(admin: &Admin, domain: Option<String>, body:
 
 async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<Done> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
-    let counts =
-        call.query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 }).await?;
+    let counts = call
+        .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
+        .await?;
     done(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
 }
 

@@ -62,8 +62,9 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         )));
     }
     let (call, input) = (&call, &input);
-    let mut outcomes =
-        stream::iter(users).map(|user| async move { (import_user(call, input, &user).await, user) }).buffered(CONCURRENCY);
+    let mut outcomes = stream::iter(users)
+        .map(|user| async move { (import_user(call, input, &user).await, user) })
+        .buffered(CONCURRENCY);
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
             Ok(true) => report.imported("accounts", 1),

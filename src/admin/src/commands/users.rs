@@ -111,7 +111,13 @@ async fn list(call: Call, List { domain, locked, listing }: List) -> Result<Page
         (UserQuery { domain: domain.as_str(), search: &search, only_locked: locked }, &listing.paging);
     let total = call.store.count_matching_users(query).await?;
     if listing.has_default_order() {
-        let users = call.store.users(query, paging.start_key(), paging.fetch_limit()).await?.into_iter().map(user_row).collect();
+        let users = call
+            .store
+            .users(query, paging.start_key(), paging.fetch_limit())
+            .await?
+            .into_iter()
+            .map(user_row)
+            .collect();
         return Ok(Page { total: Some(total), ..paging.page(users, |user| user.account.clone()) });
     }
     let order = (listing.sort_field::<User>()?.unwrap_or("account"), listing.descending);
@@ -163,7 +169,8 @@ async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details>
     let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();
     let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
-    let sessions = sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
+    let sessions =
+        sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
     Ok(Details { user, role, sessions, offline_messages, provider, name, email, locked })
 }
 
@@ -298,7 +305,7 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
         }
         call.store.set_locked(account, true).await?;
         call.revoke_logins(account, Cause::Lock).await?;
-        // A shard leader of release 0.1.1 revokes only the tokens in `end_access`, so close the sessions explicitly.
+        // A shard leader of release 0.1.1 revokes only the tokens in `revoke_logins`, so close the sessions explicitly.
         call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.

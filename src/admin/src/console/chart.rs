@@ -52,7 +52,9 @@ fn draw(rows: &[Value], time: &Field, field: &Field) -> Result<String, DrawingAr
             .axis_style(TRANSPARENT)
             .label_style(("sans-serif", 14));
         mesh.x_labels(5).y_labels(4).x_label_formatter(&x_label).y_label_formatter(&y_label).draw()?;
-        chart.draw_series(AreaSeries::new(points, 0.0, SERIES_COLOR.mix(0.12)).border_style(SERIES_COLOR.stroke_width(2)))?;
+        chart.draw_series(
+            AreaSeries::new(points, 0.0, SERIES_COLOR.mix(0.12)).border_style(SERIES_COLOR.stroke_width(2)),
+        )?;
         area.present()?;
     }
     Ok(svg)

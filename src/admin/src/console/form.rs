@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 
 use super::login::{ConsoleRequest, local_path_or_root, redirect_with_notice};
-use super::{Layout, Link, pages, panel, render, as_sentence, url};
+use super::{Layout, Link, as_sentence, pages, panel, render, url};
 use crate::error::{Result, invalid};
 use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
 use crate::{Error, ErrorKind};
@@ -75,7 +75,12 @@ fn input_for<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
 }
 
 /// A button that opens a command's form with these values, if the caller may run the command.
-pub(super) fn command_link(request: &ConsoleRequest, name: &str, values: &[(String, String)], back: &str) -> Option<Link> {
+pub(super) fn command_link(
+    request: &ConsoleRequest,
+    name: &str,
+    values: &[(String, String)],
+    back: &str,
+) -> Option<Link> {
     let command = command(name).ok().filter(|command| command.is_permitted_for(&request.caller))?;
     let values =
         values.iter().filter_map(|(name, value)| Some((input_for(command, name)?.name.as_str(), value.as_str())));
@@ -119,7 +124,12 @@ fn permitted_command(request: &ConsoleRequest, name: &str) -> Result<&'static Co
     }
 }
 
-fn render_form(request: &ConsoleRequest, command: &'static Command, each: Vec<String>, error: Option<&Error>) -> Response {
+fn render_form(
+    request: &ConsoleRequest,
+    command: &'static Command,
+    each: Vec<String>,
+    error: Option<&Error>,
+) -> Response {
     let field = request.get("_field").unwrap_or_default();
     let bulk_input = input_for(command, field).map(|it| &it.name);
     let control = |field: &Field| {
@@ -152,8 +162,10 @@ fn render_form(request: &ConsoleRequest, command: &'static Command, each: Vec<St
 }
 
 pub(super) async fn show(Path(name): Path<String>, request: ConsoleRequest) -> Response {
-    permitted_command(&request, &name)
-        .map_or_else(|error| request.error_page(&error), |command| render_form(&request, command, selected_rows(&request), None))
+    permitted_command(&request, &name).map_or_else(
+        |error| request.error_page(&error),
+        |command| render_form(&request, command, selected_rows(&request), None),
+    )
 }
 
 pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) -> Response {
@@ -176,8 +188,9 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
                 .call(&request.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
                 .await
             {
-                let error =
-                    error.kind.with_detail(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
+                let error = error
+                    .kind
+                    .with_detail(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
                 return render_form(&request, command, each[done..].to_vec(), Some(&error));
             }
         }

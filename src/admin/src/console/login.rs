@@ -12,12 +12,12 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use serde_json::json;
 use vesta_xmpp::Secret;
 
-use super::pages::{Page, DomainScope};
-use super::{render, as_sentence};
+use super::pages::{DomainScope, Page};
+use super::{as_sentence, render};
 use crate::access::Caller;
 use crate::access::tokens::digest;
 use crate::error::{Result, invalid};
-use crate::listener::{ClientAddress, read_body, header_text, parse_urlencoded};
+use crate::listener::{ClientAddress, header_text, parse_urlencoded, read_body};
 use crate::{Admin, Error, ErrorKind, audit};
 
 const SESSION_COOKIE: &str = "vesta_session";
@@ -59,7 +59,11 @@ pub(super) fn local_path_or_root(path: &str) -> &str {
 }
 
 /// Reads a request's form fields. Fails if the `Origin` header names another site.
-async fn read_same_origin_form(admin: &Admin, head: &Parts, content: axum::body::Body) -> Result<Vec<(String, String)>> {
+async fn read_same_origin_form(
+    admin: &Admin,
+    head: &Parts,
+    content: axum::body::Body,
+) -> Result<Vec<(String, String)>> {
     let (origin, host) = (header_text(&head.headers, header::ORIGIN), header_text(&head.headers, header::HOST));
     if !origin.is_empty()
         && origin != admin.config.console_url
@@ -102,20 +106,28 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
             head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
         );
         let caller = admin.session_caller(&secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
-            let text = if error.kind == ErrorKind::Unauthenticated { String::new() } else { as_sentence(&error.detail) };
-            let next =
-                if head.method == Method::GET && head.uri.path() != "/login" { path_and_query.clone() } else { "/".into() };
+            let text =
+                if error.kind == ErrorKind::Unauthenticated { String::new() } else { as_sentence(&error.detail) };
+            let next = if head.method == Method::GET && head.uri.path() != "/login" {
+                path_and_query.clone()
+            } else {
+                "/".into()
+            };
             render(error.kind.status(), &LoginView { next, error: text, ..LoginView::new(admin) })
         })?;
         let notice = percent_decode_str(cookie(&head.headers, NOTICE_COOKIE)).decode_utf8_lossy().into_owned();
         let parameters = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
         let mut console_request = Self { admin: admin.clone(), caller, secret, parameters, path_and_query, notice };
         if !head.method.is_safe() {
-            console_request.parameters = read_same_origin_form(admin, &head, content).await.map_err(|error| console_request.error_page(&error))?;
-            if !Secret::from(console_request.csrf_token().as_str()).matches(parameter_value(&console_request.parameters, "_csrf").as_bytes()) {
-                return Err(
-                    console_request.error_page(&ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"))
-                );
+            console_request.parameters = read_same_origin_form(admin, &head, content)
+                .await
+                .map_err(|error| console_request.error_page(&error))?;
+            if !Secret::from(console_request.csrf_token().as_str())
+                .matches(parameter_value(&console_request.parameters, "_csrf").as_bytes())
+            {
+                return Err(console_request.error_page(
+                    &ErrorKind::Forbidden.with_detail("the form belongs to an earlier login; open it again"),
+                ));
             }
         }
         Ok(console_request)
@@ -193,11 +205,18 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
     }
 }
 
-async fn log_in_with_password(admin: &Admin, head: &Parts, ClientAddress(client): ClientAddress, form: &[(String, String)]) -> Result<Response> {
+async fn log_in_with_password(
+    admin: &Admin,
+    head: &Parts,
+    ClientAddress(client): ClientAddress,
+    form: &[(String, String)],
+) -> Result<Response> {
     let attributes = cookie_attributes(admin, &head.headers)?;
-    let caller = admin.log_in(parameter_value(form, "account"), parameter_value(form, "password"), client, "console").await?;
+    let caller =
+        admin.log_in(parameter_value(form, "account"), parameter_value(form, "password"), client, "console").await?;
     let cookie = start_session(admin, &caller, false, client, attributes).await?;
-    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(parameter_value(form, "next")))).into_response())
+    Ok(([(header::SET_COOKIE, cookie)], Redirect::to(local_path_or_root(parameter_value(form, "next"))))
+        .into_response())
 }
 
 /// Starts a console session and writes its audit entry. Returns the `Set-Cookie` value.
@@ -244,7 +263,9 @@ pub(super) async fn log_in(
 
 pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
     match console_request.admin.revoke(&console_request.secret).await {
-        Ok(_) => ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response(),
+        Ok(_) => {
+            ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response()
+        }
         Err(error) => console_request.error_page(&error),
     }
 }
@@ -261,7 +282,9 @@ pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query):
             StatusCode::OK,
             &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::new(&admin) },
         ),
-        Err(error) if error.kind == ErrorKind::Unauthenticated => login_error_page(&expired_link_error(), LoginView::new(&admin)),
+        Err(error) if error.kind == ErrorKind::Unauthenticated => {
+            login_error_page(&expired_link_error(), LoginView::new(&admin))
+        }
         Err(error) => login_error_page(&error, LoginView::new(&admin)),
     }
 }

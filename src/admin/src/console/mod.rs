@@ -33,7 +33,7 @@ use futures_util::future::join_all;
 use futures_util::{Stream, StreamExt, stream};
 
 use self::login::ConsoleRequest;
-use self::pages::{PAGES, Page, DomainScope};
+use self::pages::{DomainScope, PAGES, Page};
 use self::panel::PanelView;
 pub(crate) use self::sso::redirect_uri;
 use crate::error::missing;
@@ -174,8 +174,10 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
         };
     }
     let request = request.with_default_domain(page);
-    let panels =
-        join_all(page.permitted_panels(&request.caller).map(|(index, panel)| panel::load(&request, page, index, panel))).await;
+    let panels = join_all(
+        page.permitted_panels(&request.caller).map(|(index, panel)| panel::load(&request, page, index, panel)),
+    )
+    .await;
     let parent = PAGES.iter().find(|other| Some(other.path) == page.parent);
     // On a detail page, a failed first panel means that the object is missing or belongs to another domain.
     if let Some(error) = panels.first().and_then(|panel| panel.failure.as_ref()).filter(|_| parent.is_some()) {
@@ -192,7 +194,12 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
         let parent_after_removal = parent
             .as_ref()
             .filter(|_| [".remove", ".erase", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
-        form::command_link(&request, name, &context, parent_after_removal.map_or(&request.path_and_query, |parent| &parent.href))
+        form::command_link(
+            &request,
+            name,
+            &context,
+            parent_after_removal.map_or(&request.path_and_query, |parent| &parent.href),
+        )
     };
     let hosts = Some(request.admin.hosts())
         .filter(|hosts| hosts.len() > 1 && page.scope != DomainScope::None && request.caller.grant.domain.is_none());
@@ -226,13 +233,16 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
 fn live_updates(request: ConsoleRequest, page: &'static Page) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let stop = request.admin.stop_token().cancelled_owned();
     let path_and_query = request.path_and_query.trim_start_matches("/live").to_owned();
-    let updates = stream::unfold(ConsoleRequest { path_and_query, ..request }.with_default_domain(page), move |mut request| async move {
-        tokio::time::sleep(REPORT_INTERVAL).await;
-        request.caller = request.admin.session_caller(&request.secret, false).await.ok()?;
-        let panels = page.permitted_panels(&request.caller).filter(|(_, panel)| panel.is_live);
-        let panels = join_all(panels.map(|(index, panel)| panel::load(&request, page, index, panel))).await;
-        let html: Vec<_> = panels.iter().map(|panel| (&panel.id, panel.render().unwrap_or_default())).collect();
-        Some((Ok(Event::default().data(serde_json::json!(html).to_string())), request))
-    });
+    let updates = stream::unfold(
+        ConsoleRequest { path_and_query, ..request }.with_default_domain(page),
+        move |mut request| async move {
+            tokio::time::sleep(REPORT_INTERVAL).await;
+            request.caller = request.admin.session_caller(&request.secret, false).await.ok()?;
+            let panels = page.permitted_panels(&request.caller).filter(|(_, panel)| panel.is_live);
+            let panels = join_all(panels.map(|(index, panel)| panel::load(&request, page, index, panel))).await;
+            let html: Vec<_> = panels.iter().map(|panel| (&panel.id, panel.render().unwrap_or_default())).collect();
+            Some((Ok(Event::default().data(serde_json::json!(html).to_string())), request))
+        },
+    );
     Sse::new(updates.take_until(stop))
 }

@@ -87,7 +87,10 @@ impl Page {
         &self,
         caller: &'a Caller,
     ) -> impl Iterator<Item = (usize, &'static Panel)> + use<'a> {
-        self.panels.iter().enumerate().filter(|(_, panel)| command(panel.command).is_ok_and(|it| it.is_permitted_for(caller)))
+        self.panels
+            .iter()
+            .enumerate()
+            .filter(|(_, panel)| command(panel.command).is_ok_and(|it| it.is_permitted_for(caller)))
     }
 
     pub(super) fn is_permitted_for(&self, caller: &Caller) -> bool {
@@ -95,8 +98,16 @@ impl Page {
     }
 }
 
-const DEFAULT_PAGE: Page =
-    Page { path: "", title: "", section: "", icon: "", parent: None, scope: DomainScope::None, actions: &[], panels: &[] };
+const DEFAULT_PAGE: Page = Page {
+    path: "",
+    title: "",
+    section: "",
+    icon: "",
+    parent: None,
+    scope: DomainScope::None,
+    actions: &[],
+    panels: &[],
+};
 const SESSIONS_PANEL: Panel = Panel {
     hidden_fields: &["tls_version", "priority", "shard", "resumable"],
     row_actions: &["session.close"],

@@ -92,13 +92,18 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
         view.footer.push(link("Show, and record that in the audit log", this_page(Some((&show_parameter, "1")))));
     }
     let form_values = if command.is_list { context.clone() } else { merge_row(&context, &facts) };
-    view.actions = panel.actions.iter().filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query)).collect();
+    view.actions = panel
+        .actions
+        .iter()
+        .filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query))
+        .collect();
     view.filters = panel
         .filters
         .iter()
         .filter_map(|name| Some(Control::new(command.input(name)?, &request.parameters, index)))
         .collect();
-    view.carried = context.into_iter().chain(panel.is_on_demand.then(|| (show_parameter.clone(), "1".into()))).collect();
+    view.carried =
+        context.into_iter().chain(panel.is_on_demand.then(|| (show_parameter.clone(), "1".into()))).collect();
     view
 }
 
@@ -131,7 +136,14 @@ fn action_applies(action: &str, row: &Value) -> bool {
 }
 
 impl PanelView {
-    pub(super) fn fill(&mut self, request: &ConsoleRequest, command: &Command, panel: &Panel, context: &Pairs, output: &Value) {
+    pub(super) fn fill(
+        &mut self,
+        request: &ConsoleRequest,
+        command: &Command,
+        panel: &Panel,
+        context: &Pairs,
+        output: &Value,
+    ) {
         let fields: Vec<_> =
             command.outputs.iter().filter(|field| !panel.hidden_fields.contains(&field.name.as_str())).collect();
         let cells = |row: &Value| Vec::from_iter(fields.iter().map(|field| cell(field, &row[&field.name])));
@@ -156,7 +168,9 @@ impl PanelView {
             Row {
                 key: text_of(&item[&first.name]),
                 cells,
-                actions: actions.filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query)).collect(),
+                actions: actions
+                    .filter_map(|name| form::command_link(request, name, &form_values, &request.path_and_query))
+                    .collect(),
             }
         };
         self.is_list = true;
@@ -164,7 +178,8 @@ impl PanelView {
         self.has_row_actions = self.rows.iter().any(|row| !row.actions.is_empty());
         self.columns =
             fields.iter().map(|field| (label(field), if field.kind == Kind::Number { "number" } else { "" })).collect();
-        self.bulk_actions = panel.bulk_actions.iter().filter_map(|name| form::command_link(request, name, &[], "")).collect();
+        self.bulk_actions =
+            panel.bulk_actions.iter().filter_map(|name| form::command_link(request, name, &[], "")).collect();
         self.bulk_fields = context
             .iter()
             .cloned()

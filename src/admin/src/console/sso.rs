@@ -10,7 +10,9 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use vesta_engine::login::Cause;
 use vesta_identity::oidc::{self, Failure, Oidc, User};
 
-use super::login::{LoginView, cookie, cookie_attributes, parameter_value, local_path_or_root, login_error_page, start_session};
+use super::login::{
+    LoginView, cookie, cookie_attributes, local_path_or_root, login_error_page, parameter_value, start_session,
+};
 use super::{render, url};
 use crate::access::tokens::random_secret;
 use crate::access::{Caller, Grant};
@@ -59,7 +61,8 @@ pub(super) async fn begin_login(
             .authorization_url(&redirect_uri(&admin), &secret)
             .await
             .map_err(login_error)?;
-        let pending = url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
+        let pending =
+            url("", [("secret", secret.as_str()), ("domain", domain), ("next", parameter_value(&query, "next"))]);
         // The browser returns from the provider's site, so it would not send a `SameSite=Strict` cookie.
         let attributes = cookie_attributes(&admin, &headers)?.replace("Strict", "Lax");
         Ok((
@@ -116,7 +119,10 @@ pub(super) async fn finish_login(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let (query, pending) = (parse_urlencoded(query.unwrap_or_default().as_bytes()), parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes()));
+    let (query, pending) = (
+        parse_urlencoded(query.unwrap_or_default().as_bytes()),
+        parse_urlencoded(cookie(&headers, PENDING_LOGIN_COOKIE).as_bytes()),
+    );
     let outcome = async {
         let domain = parameter_value(&pending, "domain");
         let provider = provider(&admin, domain, client).await?;
@@ -124,14 +130,23 @@ pub(super) async fn finish_login(
             return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
         }
         let user = provider
-            .finish_login(&redirect_uri(&admin), parameter_value(&pending, "secret"), parameter_value(&query, "state"), parameter_value(&query, "code"))
+            .finish_login(
+                &redirect_uri(&admin),
+                parameter_value(&pending, "secret"),
+                parameter_value(&query, "state"),
+                parameter_value(&query, "code"),
+            )
             .await
             .map_err(login_error)?;
         let (caller, is_role_external) = caller_of(&admin, domain, &user).await?;
         let session =
             start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
-        let cookies = [session, format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
-        Ok((AppendHeaders(cookies), render(StatusCode::OK, &RedirectPage { next: local_path_or_root(parameter_value(&pending, "next")) }))
+        let cookies =
+            [session, format!("{PENDING_LOGIN_COOKIE}=; Path=/; Max-Age=0")].map(|cookie| (header::SET_COOKIE, cookie));
+        Ok((
+            AppendHeaders(cookies),
+            render(StatusCode::OK, &RedirectPage { next: local_path_or_root(parameter_value(&pending, "next")) }),
+        )
             .into_response())
     };
     outcome.await.unwrap_or_else(|error| login_error_page(&error, LoginView::new(&admin)))

@@ -53,8 +53,9 @@ pub(super) async fn apply<'a>(
         Some(link) => link.as_ref() != Some(&user.identity.record()),
         None => to_create.contains(account),
     });
-    let work =
-        to_disable.map(|(account, _)| (account, None)).chain(changed.map(|(account, user)| (account, Some(&user.identity))));
+    let work = to_disable
+        .map(|(account, _)| (account, None))
+        .chain(changed.map(|(account, user)| (account, Some(&user.identity))));
     let work: Vec<_> = work.map(|(account, identity)| update(admin, account, identity)).collect();
     let (mut outcomes, mut unowned) = (stream::iter(work).buffered(CONCURRENCY), BTreeSet::new());
     while let Some((account, outcome)) = outcomes.next().await {

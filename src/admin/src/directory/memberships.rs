@@ -70,7 +70,10 @@ impl<'a> DesiredMemberships<'a> {
             let members = self.groups.get(&name);
             if state
                 .report
-                .record_failure(format!("the group {name:?}"), apply_group(&admin.server_call(), host, &name, members).await)
+                .record_failure(
+                    format!("the group {name:?}"),
+                    apply_group(&admin.server_call(), host, &name, members).await,
+                )
                 .is_some()
                 && members.is_none()
             {
@@ -80,7 +83,9 @@ impl<'a> DesiredMemberships<'a> {
         state.report.groups = self.groups.len();
         self.rooms.keys().for_each(|room| _ = state.rooms.entry(room.clone()).or_default());
         for (room, added) in &mut state.rooms {
-            state.report.record_failure(room, apply_room(&admin.server_call(), room, self.rooms.get(room), added).await);
+            state
+                .report
+                .record_failure(room, apply_room(&admin.server_call(), room, self.rooms.get(room), added).await);
         }
         state.rooms.retain(|_, added| !added.is_empty());
     }
@@ -134,9 +139,9 @@ async fn apply_room(
     };
     let (none, was_added) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
     let members = members.unwrap_or(&none);
-    let leaving = affiliations
-        .iter()
-        .filter(|(account, affiliation)| **affiliation == Affiliation::Member && was_added(account) && !members.contains(account));
+    let leaving = affiliations.iter().filter(|(account, affiliation)| {
+        **affiliation == Affiliation::Member && was_added(account) && !members.contains(account)
+    });
     let joining = members.iter().filter(|account| !affiliations.contains_key(**account));
     let changes: Vec<_> = leaving
         .map(|(account, _)| (account, Affiliation::None))

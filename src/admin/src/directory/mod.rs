@@ -99,8 +99,9 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report
     let config = admin.identity_settings(host)?.ldap;
     // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
     let existing = accounts::read(admin, host).await?;
-    let listing =
-        async { Ldap::new(&config, host)?.list().await }.await.map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
+    let listing = async { Ldap::new(&config, host)?.list().await }
+        .await
+        .map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
     let mut state = load_state(admin, host).await?;
     let previous_report = std::mem::take(&mut state.report);
     if let Some(listing) = state.report.record_failure("the directory", listing) {

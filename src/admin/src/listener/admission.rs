@@ -74,7 +74,11 @@ impl Admission {
     }
 
     /// Admits a connection, after any delay that the rate limit requires. An exempt address needs no slot.
-    pub(super) async fn admit_connection(&self, client: IpAddr, is_banned: bool) -> Result<Option<ConnectionSlot>, Refusal> {
+    pub(super) async fn admit_connection(
+        &self,
+        client: IpAddr,
+        is_banned: bool,
+    ) -> Result<Option<ConnectionSlot>, Refusal> {
         /// A banned address keeps enough connections for an operator to see the ban and lift it.
         const CONNECTIONS_WHILE_BANNED: u32 = 4;
         if self.limits.is_exempt(client) {

@@ -65,7 +65,8 @@ impl Dispatcher {
         if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
             return refusal_response(ErrorKind::Forbidden, "this address is banned");
         }
-        let admitted = if self.is_trusted_proxy(peer) { self.admission.admit_forwarded_request(client) } else { Ok(None) };
+        let admitted =
+            if self.is_trusted_proxy(peer) { self.admission.admit_forwarded_request(client) } else { Ok(None) };
         let Ok(slot) = admitted else {
             return refusal_response(ErrorKind::Throttled, "this address has too many requests in progress");
         };

@@ -24,7 +24,7 @@ use tokio_rustls::rustls::ServerConfig;
 
 pub use self::admission::Limits;
 use self::dispatch::Dispatcher;
-pub(crate) use self::request::{ClientAddress, read_body, credentials, header_text, parse_urlencoded};
+pub(crate) use self::request::{ClientAddress, credentials, header_text, parse_urlencoded, read_body};
 use crate::Admin;
 
 /// The most open connections per listener. Further connections wait in the kernel's backlog (P7).

@@ -66,9 +66,8 @@ fn to_xml_element(name: &str, value: &Value) -> Element {
         Value::Object(_) if name == "property" => {
             empty.with("key", text_of(&value["key"])).with("value", text_of(&value["value"]))
         }
-        Value::Object(fields) => {
-            empty.with_children(fields.iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| to_xml_element(name, it)))
-        }
+        Value::Object(fields) => empty
+            .with_children(fields.iter().filter(|(_, it)| !it.is_null()).map(|(name, it)| to_xml_element(name, it))),
         Value::Array(items) => empty.with_children(items.iter().map(|item| to_xml_element(singular(name), item))),
         other => empty.with_text(text_of(other)),
     }

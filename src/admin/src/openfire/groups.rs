@@ -41,7 +41,12 @@ fn group_input(call: &Call, name: &str) -> Value {
 }
 
 pub(super) async fn members(call: &Call, name: &str) -> Result<Vec<String>> {
-    Ok(call.list("group.show", group_input(call, name)).await?.iter().map(|member| text_of(&member["account"])).collect())
+    Ok(call
+        .list("group.show", group_input(call, name))
+        .await?
+        .iter()
+        .map(|member| text_of(&member["account"]))
+        .collect())
 }
 
 async fn summary(call: &Call, name: &str) -> Result<Value> {
@@ -61,7 +66,9 @@ async fn update(call: &Call, name: &str) -> Result<()> {
     };
     let admins = given("admins").unwrap_or_else(|| string_items(&old, "admins"));
     let wanted = [given("members").unwrap_or_else(|| current_members.clone()), admins.clone()].concat();
-    for (command, included, excluded) in [("group.add", &wanted, &current_members), ("group.remove", &current_members, &wanted)] {
+    for (command, included, excluded) in
+        [("group.add", &wanted, &current_members), ("group.remove", &current_members, &wanted)]
+    {
         for accounts in Vec::from_iter(included.iter().filter(|account| !excluded.contains(account))).chunks(500) {
             call.run(command, json!({ "domain": call.domain, "name": name, "accounts": accounts })).await?;
         }

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use self::format::Reply;
 use crate::access::Caller;
 use crate::error::{Result, invalid, missing};
-use crate::listener::{ClientAddress, read_body, credentials, header_text, parse_urlencoded};
+use crate::listener::{ClientAddress, credentials, header_text, parse_urlencoded, read_body};
 use crate::{Admin, Error, ErrorKind};
 
 const BASE_PATH: &str = "/plugins/restapi/v1";
@@ -86,14 +86,19 @@ fn unknown_route() -> Error {
     missing("such route")
 }
 
-async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<ClientAddress>, request: Request) -> Response {
+async fn handle(
+    State(admin): State<Arc<Admin>>,
+    Extension(client): Extension<ClientAddress>,
+    request: Request,
+) -> Response {
     let (head, content) = request.into_parts();
     let path = head.uri.path().strip_prefix(BASE_PATH).unwrap_or_default().trim_matches('/').split('/');
     let path: Vec<_> = path.map(|segment| percent_encoding::percent_decode_str(segment).decode_utf8_lossy()).collect();
     let path: Vec<&str> = path.iter().map(AsRef::as_ref).collect();
     let outcome = async {
         let caller = authenticate(&admin, &head, client).await?;
-        let body_text = String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
+        let body_text =
+            String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
         let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
         let query = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
         let (call, method) =
@@ -110,8 +115,7 @@ async fn handle(State(admin): State<Arc<Admin>>, Extension(client): Extension<Cl
         Ok(reply @ Reply::Created) => (StatusCode::CREATED, reply),
         Ok(reply) => (StatusCode::OK, reply),
         Err(error) => {
-            let body =
-                json!({ "resource": path.get(1), "message": error.detail, "exception": exception_name(&error, path[0]) });
+            let body = json!({ "resource": path.get(1), "message": error.detail, "exception": exception_name(&error, path[0]) });
             (error.kind.status(), Reply::Document("error", body))
         }
     };

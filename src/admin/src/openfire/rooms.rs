@@ -13,7 +13,8 @@ use crate::registry::text_of;
 use crate::types::matches;
 
 /// Openfire's text fields, each with the room setting that it maps to.
-const TEXT_SETTINGS: [(&str, &str); 3] = [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
+const TEXT_SETTINGS: [(&str, &str); 3] =
+    [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
 const FLAG_SETTINGS: [(&str, &str); 7] = [
     ("persistent", "persistentroom"),
     ("publicRoom", "publicroom"),
@@ -135,8 +136,11 @@ async fn show(call: &Call, row: &Value) -> Result<Value> {
 
 fn settings_from_fields(fields: &Value) -> Vec<String> {
     let given = |field: &str| (!fields[field].is_null()).then(|| text_of(&fields[field]));
-    let mut lines: Vec<_> =
-        TEXT_SETTINGS.iter().chain(&FLAG_SETTINGS).filter_map(|(field, name)| Some(format!("{name}={}", given(field)?))).collect();
+    let mut lines: Vec<_> = TEXT_SETTINGS
+        .iter()
+        .chain(&FLAG_SETTINGS)
+        .filter_map(|(field, name)| Some(format!("{name}={}", given(field)?)))
+        .collect();
     lines.extend(given("maxUsers").filter(|count| count != "0").map(|count| format!("maxusers={count}")));
     lines.extend(
         given("canAnyoneDiscoverJID")
@@ -202,7 +206,8 @@ async fn replace_affiliates(call: &Call, room: &str, affiliation: &str, users: &
 }
 
 async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
-    let (list, _, affiliation) = AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
+    let (list, _, affiliation) =
+        AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
     let mut users = match rest {
         [] => string_items(&call.body, list),
         [user] => vec![user.to_string()],
@@ -210,7 +215,9 @@ async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, r
         _ => return Err(unknown_route()),
     };
     match method {
-        "GET" => Ok(Reply::list(list, users_with_affiliation(call, room, affiliation).await?.into_iter().map(Value::from))),
+        "GET" => {
+            Ok(Reply::list(list, users_with_affiliation(call, room, affiliation).await?.into_iter().map(Value::from)))
+        }
         "POST" => set_affiliation(call, room, affiliation, &users).await.map(|()| Reply::Created),
         "PUT" => replace_affiliates(call, room, affiliation, &users).await.map(|()| Reply::Created),
         "DELETE" => {

@@ -143,7 +143,9 @@ async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) ->
     let existing = existing.iter().find(|it| it["contact"] == contact.to_lowercase());
     let mut input = json!({ "account": account, "contact": contact });
     input["subscription"] = match (existing, is_new, text_of(&call.body["subscriptionType"]).as_str()) {
-        (Some(_), true, _) => return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already"))),
+        (Some(_), true, _) => {
+            return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already")));
+        }
         (None, false, _) => return Err(missing(format!("contact {contact}"))),
         (.., "-1") => return call.run("user.remove-contact", input).await.map(drop),
         (.., "") => Value::Null,
@@ -154,6 +156,7 @@ async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) ->
     };
     let old = |field: &str| existing.map_or(Value::Null, |it| it[field].clone());
     input["name"] = if call.body["nickname"].is_null() { old("name") } else { call.body["nickname"].clone() };
-    input["groups"] = if call.body["groups"].is_null() { old("groups") } else { string_items(&call.body, "groups").into() };
+    input["groups"] =
+        if call.body["groups"].is_null() { old("groups") } else { string_items(&call.body, "groups").into() };
     call.run("user.set-contact", input).await.map(drop)
 }

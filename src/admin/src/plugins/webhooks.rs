@@ -51,7 +51,12 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
     }
 }
 
-async fn store_events(admin: &Admin, webhook: &Webhook, events: &[(String, &Event)], reserve: &mut FairShare) -> Result<()> {
+async fn store_events(
+    admin: &Admin,
+    webhook: &Webhook,
+    events: &[(String, &Event)],
+    reserve: &mut FairShare,
+) -> Result<()> {
     let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
         if pending >= PENDING_MAX || !reserve.admits(event, pending as usize, PENDING_MAX as usize) {
@@ -85,7 +90,10 @@ async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sen
     if rows.is_empty() {
         return Ok(false);
     }
-    join_all(rows.iter().map(|row| attempt_delivery(admin, name, sender, row))).await.into_iter().collect::<Result<()>>()?;
+    join_all(rows.iter().map(|row| attempt_delivery(admin, name, sender, row)))
+        .await
+        .into_iter()
+        .collect::<Result<()>>()?;
     admin.store.prune_deliveries(name, HISTORY_MAX).await?;
     Ok(true)
 }

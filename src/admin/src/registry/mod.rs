@@ -136,7 +136,8 @@ impl Registry {
     }
 
     fn insert(&mut self, declared: DeclaredCommand<Call>) -> &mut Command {
-        let DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler, .. } = declared;
+        let DeclaredCommand { name, route, role, description, effect, input_schema, output_schema, handler, .. } =
+            declared;
         let (method, path) = route.split_once(' ').expect("a route is a method and a path");
         let (title, details) = description.split_once(". ").unwrap_or((description, ""));
         let items = output_schema.pointer("/properties/items/items");

@@ -15,7 +15,7 @@ use vesta_management::front_ends::problem;
 
 use crate::Admin;
 use crate::error::{Result, invalid, missing};
-use crate::listener::{read_body, credentials, parse_urlencoded};
+use crate::listener::{credentials, parse_urlencoded, read_body};
 use crate::registry::{Command, Input, commands, text_of};
 
 const BASE_PATH: &str = "/api/v1";

@@ -277,7 +277,9 @@ impl Execution<'_> {
                     )
                     .collect()
             }
-            _ => return self.schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await,
+            _ => {
+                return self.schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await;
+            }
         };
         for (command, input) in calls {
             self.call(command, input).await?;

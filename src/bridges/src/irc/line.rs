@@ -104,7 +104,10 @@ mod tests {
     #[test]
     fn lines_are_read_with_tags_and_in_latin_1() {
         let line = Line::parse(b"@time=1 :Ann!a@h.example privmsg  #c :caf\xe9 :) \r\n");
-        assert_eq!((&*line.nick, &*line.command, line.parameter(0), line.parameter(1)), ("Ann", "PRIVMSG", "#c", "café :) "));
+        assert_eq!(
+            (&*line.nick, &*line.command, line.parameter(0), line.parameter(1)),
+            ("Ann", "PRIVMSG", "#c", "café :) ")
+        );
         assert_eq!(Line::parse(b":irc.example 001 x").nick, "");
         assert_eq!(Line::parse(b""), Line::default());
     }

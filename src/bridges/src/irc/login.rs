@@ -39,8 +39,9 @@ impl Login {
             ("CAP", Some(_)) if line.parameter(1) == "ACK" => write_line(output, "AUTHENTICATE PLAIN"),
             ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
             ("AUTHENTICATE", Some(response)) => {
-                let chunks =
-                    (0..=response.len()).step_by(SASL_CHUNK_BYTES).map(|at| &response[at..response.len().min(at + SASL_CHUNK_BYTES)]);
+                let chunks = (0..=response.len())
+                    .step_by(SASL_CHUNK_BYTES)
+                    .map(|at| &response[at..response.len().min(at + SASL_CHUNK_BYTES)]);
                 chunks.for_each(|chunk| {
                     write_line(output, &format!("AUTHENTICATE {}", if chunk.is_empty() { "+" } else { chunk }))
                 });

@@ -152,7 +152,8 @@ impl Irc {
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let (interval, mut is_skipping) = (self.config.line_interval.0, false);
         // `flood_clears_at` is when the server's flood counter returns to zero. It may be up to `burst_allowance` in the future.
-        let (mut flood_clears_at, mut last_contact, burst_allowance) = (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
+        let (mut flood_clears_at, mut last_contact, burst_allowance) =
+            (Instant::now(), Instant::now(), interval * (self.config.burst - 1));
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             net::send(&mut *connection, &mut output).await?;

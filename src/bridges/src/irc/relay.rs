@@ -109,7 +109,10 @@ impl Relay {
             "PART" | "KICK" => match if line.command == "KICK" { line.parameter(1) } else { nick } {
                 departed if is_own(departed) => {
                     channel.clear(xmpp);
-                    xmpp.status.set_problem(&channel.name, Some(format!("removed from the channel: {}", line.last_parameter())));
+                    xmpp.status.set_problem(
+                        &channel.name,
+                        Some(format!("removed from the channel: {}", line.last_parameter())),
+                    );
                 }
                 departed => _ = channel.remove_member(xmpp, departed),
             },
@@ -195,7 +198,9 @@ impl Relay {
                 return self.pending_lines.push_back(format!("NOTICE {channel} :* {nick} has left"));
             }
             RoomEvent::Subject(subject) => {
-                return self.pending_lines.push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
+                return self
+                    .pending_lines
+                    .push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
             }
             RoomEvent::Post(post) if post.is_text() && post.replaces.is_some() => {
                 (channel, format!("{} (edited)", post.body))

@@ -52,7 +52,12 @@ impl Api {
     }
 
     /// A request to `/_matrix/PATH`, as `user` or as the bridge itself. Each segment is escaped.
-    pub(super) fn request(&self, method: Method, path: &[&str], user: Option<&str>) -> Result<RequestBuilder, ApiError> {
+    pub(super) fn request(
+        &self,
+        method: Method,
+        path: &[&str],
+        user: Option<&str>,
+    ) -> Result<RequestBuilder, ApiError> {
         let mut url = self.base.clone();
         url.path_segments_mut()
             .iter_mut()

@@ -209,8 +209,14 @@ impl Protocol for Matrix {
         )?;
         let (api, addresses) =
             (Api::new(&config.url, ca, sign(&key, "as_token"))?, rooms.iter().map(|it| it.room.clone()).collect());
-        let service =
-            Arc::new(Service { config: config.clone(), api, key, file_client, rooms: addresses, state: Mutex::default() });
+        let service = Arc::new(Service {
+            config: config.clone(),
+            api,
+            key,
+            file_client,
+            rooms: addresses,
+            state: Mutex::default(),
+        });
         Ok((Self { service, listener: JoinSet::new(), pending_event: None }, rooms))
     }
 

@@ -14,7 +14,7 @@ use vesta_common::text::truncated;
 use vesta_xmpp::sasl::Hash;
 
 use super::api::{Api, ApiError, ignore_errcode};
-use super::{LinkedRoom, USER_PREFIX, Service};
+use super::{LinkedRoom, Service, USER_PREFIX};
 use crate::names::{escape, hex};
 use crate::xmpp::{Event, Post, RoomEvent, Xmpp};
 
@@ -143,7 +143,8 @@ impl Service {
 
     /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (T47).
     async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
-        let (status, bytes) = vesta_common::http::send(self.file_client.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
+        let (status, bytes) =
+            vesta_common::http::send(self.file_client.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
         if !status.is_success() {
             return Err(format!("HTTP {status}"));
         }

@@ -11,7 +11,7 @@ use vesta_common::text::{for_xml, truncated};
 use vesta_xmpp::{Element, Envelope, MessageType, ns};
 
 use super::{LinkedRoom, Service};
-use crate::xmpp::{Action, OOB, RemoteUser, REPLY, Xmpp, message};
+use crate::xmpp::{Action, OOB, REPLY, RemoteUser, Xmpp, message};
 
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
@@ -50,17 +50,26 @@ impl Service {
         let converted = match event.kind.as_str() {
             "m.room.encryption" if event.state_key.is_some() => return self.refuse_encrypted(xmpp, &link.id).await,
             "m.room.message" => self.convert_message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
-            "m.reaction" => self.convert_reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it)),
+            "m.reaction" => {
+                self.convert_reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it))
+            }
             "m.room.redaction" => {
-                self.convert_redaction(xmpp, event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default())
-                    .await
+                self.convert_redaction(
+                    xmpp,
+                    event.redacts.as_deref().or(event.content["redacts"].as_str()).unwrap_or_default(),
+                )
+                .await
             }
             _ => return,
         };
         match converted {
             Some((person, message)) => {
                 _ = xmpp
-                    .queue(Action::room_message(&link.room, Some(person), Envelope { id: Some(id.as_str().into()), ..message }))
+                    .queue(Action::room_message(
+                        &link.room,
+                        Some(person),
+                        Envelope { id: Some(id.as_str().into()), ..message },
+                    ))
                     .await
             }
             None => xmpp
@@ -193,7 +202,10 @@ impl Service {
             None => {
                 let retract = Element::new(ns::RETRACTION, "retract").with("id", self.stanza_id(xmpp, target).await?);
                 let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
-                with_children(message(MessageType::Groupchat, "/me has retracted a message."), [retract, fallback, store_hint()])
+                with_children(
+                    message(MessageType::Groupchat, "/me has retracted a message."),
+                    [retract, fallback, store_hint()],
+                )
             }
         };
         Some((author, message))

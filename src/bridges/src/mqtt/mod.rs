@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use vesta_common::secret::{self, Hidden};
 use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, StanzaType, ns};
 
-use self::packet::{Credentials, PacketReader, KEEP_ALIVE_SECONDS, Message, PAYLOAD_BYTES_MAX, Packet};
+use self::packet::{Credentials, KEEP_ALIVE_SECONDS, Message, PAYLOAD_BYTES_MAX, Packet, PacketReader};
 pub use self::route::RouteConfig;
 use self::route::{Route, Target};
 use crate::net::{self, Endpoint};
@@ -135,13 +135,15 @@ impl Protocol for Mqtt {
             password: password.as_deref(),
             will_topic,
         });
-        let connect_packet = connect.map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
+        let connect_packet =
+            connect.map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
         let routes = config.routes.iter().map(Route::new).collect::<Result<Vec<_>, _>>()?;
         let rooms = routes
             .iter()
             .filter_map(|it| if let Target::Room(room) = &it.target { Some(room.clone()) } else { None })
             .collect();
-        let (has_subscribed, nodes_to_subscribe, unacked, last_id, expected_echoes, statuses, retained) = Default::default();
+        let (has_subscribed, nodes_to_subscribe, unacked, last_id, expected_echoes, statuses, retained) =
+            Default::default();
         let (version, status_topic) = (config.version, config.status_topic.clone());
         Ok((
             Self {
@@ -165,7 +167,8 @@ impl Protocol for Mqtt {
     async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut input, mut finished) =
             (self.endpoint.connect().await?, PacketReader::default(), xmpp.finished());
-        let (mut session, mut last_contact) = (Session { output: self.connect_packet.clone(), ..Session::default() }, Instant::now());
+        let (mut session, mut last_contact) =
+            (Session { output: self.connect_packet.clone(), ..Session::default() }, Instant::now());
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
             let has_capacity = || xmpp.capacity() > 1_000;

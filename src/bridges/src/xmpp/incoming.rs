@@ -144,7 +144,9 @@ impl Xmpp {
             PresenceType::Unavailable if has_status("110") => return room.bridged_occupants.remove(to).and(None),
             _ if *to != self.own_jid || self.has_bridge_marker(&element) => return None,
             // The room lists existing occupants before the bridge's own presence, so those do not count as joins.
-            PresenceType::Available if room.occupants.insert(nick.into()) && room.bridged_occupants.contains_key(to) => {
+            PresenceType::Available
+                if room.occupants.insert(nick.into()) && room.bridged_occupants.contains_key(to) =>
+            {
                 RoomEvent::Joined
             }
             PresenceType::Unavailable if room.occupants.remove(nick) => RoomEvent::Left,

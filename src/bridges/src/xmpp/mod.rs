@@ -115,7 +115,16 @@ pub(crate) fn prepare(
         ..State::default()
     };
     let (link, connection_counter, finished) = (component.link(), watch::Sender::new(0), watch::Sender::new(0));
-    let xmpp = Arc::new(Xmpp { status, own_jid, link, state: Mutex::new(state), connection_counter, events, actions, finished });
+    let xmpp = Arc::new(Xmpp {
+        status,
+        own_jid,
+        link,
+        state: Mutex::new(state),
+        connection_counter,
+        events,
+        actions,
+        finished,
+    });
     let (component, handle) = (with_handlers(component, &xmpp), xmpp.clone());
     let work = async move {
         tokio::select! {

@@ -126,7 +126,8 @@ impl Xmpp {
     /// Sends an IQ set from the bridge's own address, without the queue.
     pub(crate) async fn request(&self, to: &Jid, payload: &Element) -> Result<Option<Element>, Error> {
         self.wait_until_connected().await;
-        let iq = Envelope::iq(IqType::Set, &new_id(), Some(payload)).with_from(self.own_jid.clone()).with_to(to.clone());
+        let iq =
+            Envelope::iq(IqType::Set, &new_id(), Some(payload)).with_from(self.own_jid.clone()).with_to(to.clone());
         self.link.send_request(iq).await?.await
     }
 
@@ -185,7 +186,9 @@ impl Xmpp {
         action.attempts += 1;
         let is_temporary = match (error, &action.kind) {
             // The sender is not in the room any more.
-            (Error::Refused(error), ActionKind::RoomMessage(room, _, message)) if error.condition == Condition::NotAcceptable => {
+            (Error::Refused(error), ActionKind::RoomMessage(room, _, message))
+                if error.condition == Condition::NotAcceptable =>
+            {
                 message.from.iter().for_each(|from| drop(self.forget_occupant(room, from)));
                 return action.attempts <= ATTEMPTS_MAX;
             }
@@ -236,7 +239,9 @@ impl Xmpp {
 
     async fn start_action(&self, kind: &mut ActionKind) -> Result<Confirmation, Error> {
         let mut stanza = match kind {
-            ActionKind::Join(room, person) => return self.ensure_joined(room, Some(person), false).await.map(|_| Confirmation::Nothing),
+            ActionKind::Join(room, person) => {
+                return self.ensure_joined(room, Some(person), false).await.map(|_| Confirmation::Nothing);
+            }
             ActionKind::Leave(room, id) => match self.address_of(id) {
                 Some(address) => return self.leave(room, &address).await.map(|()| Confirmation::Nothing),
                 None => return Ok(Confirmation::Nothing),

@@ -45,7 +45,12 @@ impl Post {
         Self {
             id: id.into(),
             stanza_id: stanza_id_element.and_then(|it| it.attribute("id")).unwrap_or(id).into(),
-            body_without_quote: body.chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect(),
+            body_without_quote: body
+                .chars()
+                .enumerate()
+                .filter(|(at, _)| !quoted.contains(at))
+                .map(|(_, it)| it)
+                .collect(),
             body,
             replaces: id_of(ns::CORRECTION, "replace"),
             reply_to: id_of(REPLY, "reply"),

@@ -73,7 +73,8 @@ fn now() -> u64 {
 
 impl Room {
     pub(super) fn new(config: RoomConfig) -> Self {
-        let (bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher) = Default::default();
+        let (bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher) =
+            Default::default();
         Self { config, bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher }
     }
 
@@ -144,7 +145,12 @@ impl Xmpp {
 
     /// Joins a remote user to a room if needed, and returns the user's JID. `None` means the bridge itself. If the room is full, a user
     /// with a message to send evicts another remote user, and any other user does not join.
-    pub(super) async fn ensure_joined(&self, room: &BareJid, person: Option<&RemoteUser>, is_sending: bool) -> Result<Jid, Error> {
+    pub(super) async fn ensure_joined(
+        &self,
+        room: &BareJid,
+        person: Option<&RemoteUser>,
+        is_sending: bool,
+    ) -> Result<Jid, Error> {
         let Some(person) = person else {
             let absent = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
             return self
@@ -153,8 +159,11 @@ impl Xmpp {
                 .ok_or_else(|| absent.into());
         };
         let address = self.address_of(&person.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
-        let is_full = |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
-        match self.with_room(room, |it| it.bridged_occupants.keys().find(|other| is_full(it) && **other != self.own_jid).cloned())? {
+        let is_full =
+            |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
+        match self.with_room(room, |it| {
+            it.bridged_occupants.keys().find(|other| is_full(it) && **other != self.own_jid).cloned()
+        })? {
             Some(_) if !is_sending => return Ok(address),
             Some(other) => self.leave(room, &other).await?,
             None => {}

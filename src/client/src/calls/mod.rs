@@ -7,7 +7,7 @@ mod sdp;
 
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{SubscriptionSender, Subscription, message_element};
+use crate::extension::{Subscription, SubscriptionSender, message_element};
 use crate::jingle::{self, JINGLE, Session};
 use crate::{Client, Error, IqRequest, random};
 
@@ -120,7 +120,9 @@ impl Client {
         let (proposal_client, offer_client) = (self.clone(), self.clone());
         let observe = move |stanza: &Envelope, feed: &SubscriptionSender<Incoming>| {
             // Ignore delayed proposals: they come from offline storage and are stale.
-            let Some((from, signal)) = parse_call_message(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY)) else {
+            let Some((from, signal)) =
+                parse_call_message(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY))
+            else {
                 return;
             };
             let (id, media) = (

@@ -67,7 +67,9 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
             .into_iter()
             .zip(media.values_for("rtpmap", id).flat_map(|it| it.split('/')))
             .for_each(|(name, value)| payload.set(name, value));
-        for parameter in media.values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty()) {
+        for parameter in
+            media.values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty())
+        {
             let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
             payload.push(Element::new(RTP, "parameter").with("name", name).with("value", value));
         }
@@ -92,7 +94,9 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
             Element::new(SOURCES, "parameter").with("name", name).with_optional("value", value)
         };
         description.push(
-            Element::new(SOURCES, "source").with("ssrc", ssrc).with_children(media.values_for("ssrc", ssrc).map(parameter)),
+            Element::new(SOURCES, "source")
+                .with("ssrc", ssrc)
+                .with_children(media.values_for("ssrc", ssrc).map(parameter)),
         );
     }
     Ok(description
@@ -134,7 +138,8 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
     let (session, mut children) = (sections.next().ok_or_else(|| invalid("is empty"))?, Vec::new());
     for (number, media) in sections.enumerate() {
         let value = |name| media.values(name).chain(session.values(name)).next();
-        let (hash, digest) = value("fingerprint").map(split_first_word).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
+        let (hash, digest) =
+            value("fingerprint").map(split_first_word).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
         let fingerprint = Element::new(DTLS, "fingerprint")
             .with("hash", hash)
             .with_optional("setup", value("setup"))
@@ -151,7 +156,8 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
         let content = Element::new(JINGLE, "content")
             .with("creator", "initiator")
             .with("name", value("mid").map_or(number.to_string(), Into::into));
-        children.push(content.with_optional("senders", senders).with_children([description_to_jingle(&media)?, transport]));
+        children
+            .push(content.with_optional("senders", senders).with_children([description_to_jingle(&media)?, transport]));
     }
     if children.is_empty() {
         return Err(invalid("has no media"));
@@ -192,13 +198,17 @@ pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
 }
 
 fn media_attributes(description: &Element) -> Vec<String> {
-    let feedback = |id: &str, parent| {
-        Vec::from_iter(
-            children(parent, "rtcp-fb").map(|it| format!("rtcp-fb:{id} {} {}", attribute_or_empty(it, "type"), attribute_or_empty(it, "subtype"))),
-        )
-    };
+    let feedback =
+        |id: &str, parent| {
+            Vec::from_iter(children(parent, "rtcp-fb").map(|it| {
+                format!("rtcp-fb:{id} {} {}", attribute_or_empty(it, "type"), attribute_or_empty(it, "subtype"))
+            }))
+        };
     let pair = |it: &Element, separator| {
-        Vec::from_iter([attribute_or_empty(it, "name"), attribute_or_empty(it, "value")].into_iter().filter(|it| !it.is_empty())).join(separator)
+        Vec::from_iter(
+            [attribute_or_empty(it, "name"), attribute_or_empty(it, "value")].into_iter().filter(|it| !it.is_empty()),
+        )
+        .join(separator)
     };
     let mut lines = feedback("*", description);
     for child in description.children() {
@@ -219,17 +229,21 @@ fn media_attributes(description: &Element) -> Vec<String> {
                 );
             }
             "rtp-hdrext" => lines.push(format!("extmap:{id} {}", attribute_or_empty(child, "uri"))),
-            "ssrc-group" => {
-                lines.push(format!("ssrc-group:{} {}", attribute_or_empty(child, "semantics"), join_attribute(child.children(), "ssrc")))
-            }
+            "ssrc-group" => lines.push(format!(
+                "ssrc-group:{} {}",
+                attribute_or_empty(child, "semantics"),
+                join_attribute(child.children(), "ssrc")
+            )),
             "source" => lines.extend(
-                children(child, "parameter").map(|it| format!("ssrc:{} {}", attribute_or_empty(child, "ssrc"), pair(it, ":"))),
+                children(child, "parameter")
+                    .map(|it| format!("ssrc:{} {}", attribute_or_empty(child, "ssrc"), pair(it, ":"))),
             ),
             "rtcp-mux" => lines.push("rtcp-mux".into()),
             _ => {}
         }
     }
-    let msid = children(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
+    let msid =
+        children(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
     lines.extend(msid.map(|it| format!("msid:{}", attribute_or_empty(it, "value"))));
     lines
 }
@@ -238,10 +252,9 @@ fn media_attributes(description: &Element) -> Vec<String> {
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
     let mut lines =
         vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];
-    lines.extend(
-        children(jingle, "group")
-            .map(|it| format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute(it.children(), "name"))),
-    );
+    lines.extend(children(jingle, "group").map(|it| {
+        format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute(it.children(), "name"))
+    }));
     for content in contents(jingle) {
         let (description, transport) = content
             .child(RTP, "description")

@@ -14,7 +14,12 @@ pub(super) const NAMESPACE: &str = "http://jabber.org/protocol/ibb";
 pub(super) const BLOCK_BYTES: usize = 4096;
 
 /// Subscribes to the peer's IQ requests in `namespace` that belong to the stream `sid`.
-pub(super) fn subscribe_to_requests(client: &Client, namespace: &'static str, peer: &Jid, sid: &str) -> Subscription<IqRequest> {
+pub(super) fn subscribe_to_requests(
+    client: &Client,
+    namespace: &'static str,
+    peer: &Jid,
+    sid: &str,
+) -> Subscription<IqRequest> {
     let (peer, sid) = (peer.clone(), sid.to_owned());
     client.requests(move |request| {
         let is_candidate = request.stanza().from.as_ref() == Some(&peer)
@@ -84,7 +89,8 @@ impl InBandStream {
                 with_stall_timeout(self.requests.next()).await?.ok_or(Error::Closed)?
             };
             let payload = request.payload().ok_or_else(|| malformed("an empty request"))?;
-            let has_expected_seq = self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
+            let has_expected_seq =
+                self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
             match payload.name() {
                 "open" if payload.attribute("stanza").is_none_or(|it| it == "iq") => self.is_open = true,
                 "data" if let Some(block) = stanza::decode_base64(&payload.text()).filter(|_| has_expected_seq) => {

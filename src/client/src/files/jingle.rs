@@ -8,8 +8,10 @@ use vesta_xmpp::{Element, Jid, bytestreams};
 
 use super::file::Sink;
 use super::in_band::{BLOCK_BYTES, InBandStream};
-use super::socks5::{StreamHost, OfferedHosts, connect_to_any};
-use super::{OFFER_TIMEOUT, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
+use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
+use super::{
+    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout,
+};
 use crate::jingle::{JINGLE, Session, action_of, contents, reason_of};
 use crate::{Client, Error, IqRequest, random, stanza};
 
@@ -77,7 +79,12 @@ impl Transfer {
     async fn next_action(&mut self) -> Result<Element> {
         let jingle = self.session.next().await?;
         self.checksums.extend(
-            jingle.child(FILE_TRANSFER, "checksum").into_iter().flat_map(Element::children).flat_map(parse_hashes).take(8),
+            jingle
+                .child(FILE_TRANSFER, "checksum")
+                .into_iter()
+                .flat_map(Element::children)
+                .flat_map(parse_hashes)
+                .take(8),
         );
         self.checksums.truncate(32);
         if action_of(&jingle) == "session-terminate" {
@@ -208,8 +215,11 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         let description = Element::new(FILE_TRANSFER, "description")
             .with_child(Element::new(FILE_TRANSFER, "file").with_children(fields.chain(hash)));
         let own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
-        let transport =
-            if options.in_band_only { in_band_transport(&sid, BLOCK_BYTES) } else { socks5_transport(&sid, &own_hosts) };
+        let transport = if options.in_band_only {
+            in_band_transport(&sid, BLOCK_BYTES)
+        } else {
+            socks5_transport(&sid, &own_hosts)
+        };
         transfer.send("session-initiate", [description, transport]).await?;
         let mut accepted = tokio::time::timeout(OFFER_TIMEOUT, transfer.wait_for_action(&["session-accept"]))
             .await
@@ -221,7 +231,8 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         };
         if stream.is_none() && !options.in_band_only {
             transfer.send("transport-replace", [in_band_transport(&sid, BLOCK_BYTES)]).await?;
-            accepted = with_stall_timeout(transfer.wait_for_action(&["transport-accept", "transport-reject"])).await??;
+            accepted =
+                with_stall_timeout(transfer.wait_for_action(&["transport-accept", "transport-reject"])).await??;
         }
         match stream {
             Some(mut stream) => transfer.run_until_terminated(file.write_to(&mut stream, options)).await?,
@@ -309,8 +320,9 @@ impl JingleOffer {
                 transfer
                     .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
-                stream =
-                    transfer.negotiate(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false).await?;
+                stream = transfer
+                    .negotiate(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false)
+                    .await?;
                 if stream.is_none() {
                     let replacement = with_stall_timeout(transfer.wait_for_action(&["transport-replace"])).await??;
                     transport = transport_of(&replacement)

@@ -165,7 +165,9 @@ impl Client {
         Subscription::intercepting(self, move |request, feed| {
             let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER) {
                 Some(initiation) => jingle::parse_offer(&client, request, &initiation),
-                None if request.is(stream_initiation::FEATURES[0], "si") => stream_initiation::parse_offer(&client, request),
+                None if request.is(stream_initiation::FEATURES[0], "si") => {
+                    stream_initiation::parse_offer(&client, request)
+                }
                 None => return Some(request),
             };
             feed.push(offer?);

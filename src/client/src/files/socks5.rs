@@ -64,7 +64,11 @@ impl StreamHost {
 }
 
 /// Connects to the hosts concurrently, and returns the first one in list order that succeeds.
-pub(super) async fn connect_to_any(client: &Client, hosts: Vec<StreamHost>, address: &str) -> Option<(StreamHost, TcpStream)> {
+pub(super) async fn connect_to_any(
+    client: &Client,
+    hosts: Vec<StreamHost>,
+    address: &str,
+) -> Option<(StreamHost, TcpStream)> {
     let mut attempts: FuturesOrdered<_> = hosts
         .into_iter()
         .take(HOSTS_MAX)
@@ -112,19 +116,23 @@ impl OfferedHosts {
                 priority: 126 << 16,
             });
             // Jingle implementations disagree on the order of the two JIDs.
-            listener.spawn(accept_direct_connection(socket, [address.clone(), bytestreams::address(sid, peer, &own_jid)], sender));
+            listener.spawn(accept_direct_connection(
+                socket,
+                [address.clone(), bytestreams::address(sid, peer, &own_jid)],
+                sender,
+            ));
         }
         let proxies =
             if wants_proxies && !options.in_band_only { client.find_services(NAMESPACE).await? } else { Vec::new() };
         for (proxy, _) in proxies {
             match client.get(Some(proxy.clone()), &Element::new(NAMESPACE, "query")).await {
-                Ok(answer) => {
-                    hosts.extend(answer.iter().flat_map(Element::children).filter_map(StreamHost::parse).map(|it| StreamHost {
+                Ok(answer) => hosts.extend(
+                    answer.iter().flat_map(Element::children).filter_map(StreamHost::parse).map(|it| StreamHost {
                         is_proxy: true,
                         priority: 10 << 16,
                         ..it
-                    }))
-                }
+                    }),
+                ),
                 Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
             }
         }

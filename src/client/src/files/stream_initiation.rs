@@ -6,8 +6,10 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, bytestreams, ns};
 
 use super::file::Sink;
 use super::in_band::{self, InBandStream};
-use super::socks5::{StreamHost, OfferedHosts, connect_to_any};
-use super::{OFFER_TIMEOUT, FileInfo, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
+use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
+use super::{
+    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout,
+};
 use crate::{Client, Error, IqRequest, random, stanza};
 
 const SI: &str = "http://jabber.org/protocol/si";
@@ -33,7 +35,8 @@ fn feature_negotiation(kind: FormKind, field: Field) -> Element {
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
     let (sid, info) = (random::id(), &file.info);
     let mut own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
-    let offered = (!own_hosts.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
+    let offered =
+        (!own_hosts.hosts.is_empty()).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
     let field = Field {
         kind: Some(FieldKind::ListSingle),
         options: offered.map(|it| FieldOption { label: None, value: it.into() }).collect(),
@@ -129,7 +132,8 @@ impl SiOffer {
             InBandStream::new(&self.client, &self.from, &self.sid),
             in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid),
         );
-        let choice = Element::new(SI, "si").with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
+        let choice = Element::new(SI, "si")
+            .with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
         self.request.take().into_iter().for_each(|request| request.answer(Some(&choice)));
         loop {
             let query = tokio::select! {

@@ -44,7 +44,8 @@ impl Client {
             .into_iter()
             .flat_map(Element::children)
             .filter_map(|it| Some((it.attribute("name")?, it.text().replace(['\r', '\n'], ""))));
-        let slot_headers: Vec<_> = slot_headers.filter(|(name, _)| ALLOWED_HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
+        let slot_headers: Vec<_> =
+            slot_headers.filter(|(name, _)| ALLOWED_HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name))).collect();
         let headers: Vec<_> = slot_headers
             .iter()
             .map(|(name, value)| (*name, value.as_str()))

@@ -216,7 +216,13 @@ fn without_stream_management_nothing_is_counted_or_queued() {
         transcript.expect_outputs(Input::Bound { offered }, "new session, open [] resent []");
         transcript.sends(&["a"]);
         transcript.expect_outputs(Input::Received, "");
-        for input in [Input::SendQueueEmpty, Input::KeepaliveDue, Input::Closing, Input::ServerNotice(Notice::Request), Input::Lost] {
+        for input in [
+            Input::SendQueueEmpty,
+            Input::KeepaliveDue,
+            Input::Closing,
+            Input::ServerNotice(Notice::Request),
+            Input::Lost,
+        ] {
             transcript.expect_outputs(input, "");
         }
         transcript.receives_ack(7, "");

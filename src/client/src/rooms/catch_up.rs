@@ -56,7 +56,8 @@ impl CatchUp {
 
     /// Collects a result if it belongs to the requested page, and returns whether it did.
     pub(super) fn try_collect(&mut self, result: &ArchiveResult) -> bool {
-        let is_ours = result.query_id.is_some() && result.query_id == self.query_id && self.page.len() < PAGE_SIZE as usize;
+        let is_ours =
+            result.query_id.is_some() && result.query_id == self.query_id && self.page.len() < PAGE_SIZE as usize;
         if is_ours {
             self.page.push(result.clone());
         }

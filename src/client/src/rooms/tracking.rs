@@ -55,10 +55,16 @@ pub(super) struct RoomMessage {
 pub(crate) type AddressedEvent = (BareJid, RoomEvent);
 
 impl Rooms {
+    /// The client's occupant address, if `room` is the bare JID of a joined room.
+    pub(crate) fn own_address(&self, room: &Jid) -> Option<Jid> {
+        Some(self.0.get(&room.as_bare()?)?.address.clone().into())
+    }
+
     /// Starts joining a room. Returns the join presence to send.
     pub(crate) fn join(&mut self, request: JoinRequest) -> Envelope {
         let JoinRequest { address, join, reply } = request;
-        let tracked = TrackedRoom { address, join, state: State::Joining(reply), last_archive_id: None, fetched_ids: Vec::new() };
+        let tracked =
+            TrackedRoom { address, join, state: State::Joining(reply), last_archive_id: None, fetched_ids: Vec::new() };
         let presence = tracked.join_presence();
         self.0.insert(tracked.address.to_bare(), tracked);
         presence
@@ -71,7 +77,8 @@ impl Rooms {
         let presences = self.0.values_mut().map(|tracked| {
             tracked.state = State::Rejoining;
             // Prefer the archive to room history: it returns the missed messages without gaps or duplicates.
-            tracked.join.history = if tracked.last_archive_id.is_some() { HistoryRequest::NONE } else { HistoryRequest::default() };
+            tracked.join.history =
+                if tracked.last_archive_id.is_some() { HistoryRequest::NONE } else { HistoryRequest::default() };
             tracked.join_presence()
         });
         (events, presences.collect())
@@ -150,7 +157,9 @@ impl Rooms {
     /// Returns the next archive query for a room that is catching up.
     pub(crate) fn next_archive_query(&mut self, room: &BareJid) -> Option<Envelope> {
         match self.0.get_mut(room)? {
-            TrackedRoom { state: State::CatchingUp(catch_up), last_archive_id, .. } => catch_up.next_query(room, last_archive_id.as_deref()?),
+            TrackedRoom { state: State::CatchingUp(catch_up), last_archive_id, .. } => {
+                catch_up.next_query(room, last_archive_id.as_deref()?)
+            }
             _ => None,
         }
     }
@@ -216,10 +225,15 @@ impl TrackedRoom {
     }
 
     /// Converts live messages into events, skipping those already read from the archive.
-    fn report_live<'a>(&'a mut self, messages: impl IntoIterator<Item = RoomMessage> + 'a) -> impl Iterator<Item = RoomEvent> + 'a {
-        messages.into_iter().filter_map(|message| match message.id.as_ref().is_some_and(|id| self.fetched_ids.contains(id)) {
-            true => None,
-            false => Some(self.report(message)),
+    fn report_live<'a>(
+        &'a mut self,
+        messages: impl IntoIterator<Item = RoomMessage> + 'a,
+    ) -> impl Iterator<Item = RoomEvent> + 'a {
+        messages.into_iter().filter_map(|message| {
+            match message.id.as_ref().is_some_and(|id| self.fetched_ids.contains(id)) {
+                true => None,
+                false => Some(self.report(message)),
+            }
         })
     }
 
@@ -320,12 +334,17 @@ mod tests {
         let mut rooms = Rooms::default();
         let mut joined = start_join(&mut rooms);
         let event_for = |rooms: &mut Rooms, stanza| rooms.on_presence(&stanza).map(|(_, event)| event);
-        assert!(matches!(event_for(&mut rooms, available_presence("crone", "")), Some(RoomEvent::Present(it)) if it.nick == "crone"));
+        assert!(
+            matches!(event_for(&mut rooms, available_presence("crone", "")), Some(RoomEvent::Present(it)) if it.nick == "crone")
+        );
         assert!(joined.try_recv().is_err());
         let event = event_for(&mut rooms, available_presence("hag", SELF_PRESENCE));
         assert_eq!(event, Some(RoomEvent::Entered { nick: "hag".into(), is_new: false }));
         assert!(matches!(joined.try_recv(), Ok(Ok(()))));
-        assert!(matches!(event_for(&mut rooms, available_presence("hag", SELF_PRESENCE)), Some(RoomEvent::Present(_))), "another presence");
+        assert!(
+            matches!(event_for(&mut rooms, available_presence("hag", SELF_PRESENCE)), Some(RoomEvent::Present(_))),
+            "another presence"
+        );
         assert!(rooms.on_presence(&stanza("<presence from='juliet@example.com/balcony'/>")).is_none());
     }
 
@@ -351,7 +370,10 @@ mod tests {
         assert_eq!(renamed, Some(RoomEvent::NickChanged { from: "crone".into(), to: "oldcrone".into() }));
         let left = event_for(unavailable_presence("oldcrone", "<item/>"));
         assert_eq!(left, Some(RoomEvent::Gone { nick: "oldcrone".into(), departure: Departure::Left }));
-        let kicked = event_for(unavailable_presence("hag", "<item><reason>Avaunt!</reason></item><status code='110'/><status code='307'/>"));
+        let kicked = event_for(unavailable_presence(
+            "hag",
+            "<item><reason>Avaunt!</reason></item><status code='110'/><status code='307'/>",
+        ));
         assert_eq!(kicked, Some(RoomEvent::Left(Departure::Kicked(Some("Avaunt!".into())))));
         assert_eq!(event_for(available_presence("crone", "")), None, "the room is no longer tracked");
     }
@@ -431,7 +453,11 @@ mod tests {
     fn missed_messages_precede_live_ones_without_duplicates() {
         let (mut rooms, mut query) = rejoin_after("1");
         let room = BareJid::parse(ROOM).expect("a JID");
-        assert_eq!(bodies(rooms.on_message(&live_message("5")).expect("a message")), [""; 0], "the live message is buffered");
+        assert_eq!(
+            bodies(rooms.on_message(&live_message("5")).expect("a message")),
+            [""; 0],
+            "the live message is buffered"
+        );
         for (page, is_complete, expected) in [(["2", "3"], false, &["2", "3"][..]), (["4", "5"], true, &["4", "5"])] {
             for id in page {
                 assert!(rooms.collect_archive_result(Some(&room.clone().into()), &archive_result(id, &query)));

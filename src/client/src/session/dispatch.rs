@@ -14,7 +14,8 @@ impl Session<'_> {
     /// Reports a stanza as an event, answers it, or passes it to the request that awaits it.
     pub(super) fn dispatch(&mut self, stanza: Envelope) -> Result<(), Error> {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
-            let is_own = |from: &Jid| from.as_str() == self.own_jid.as_str() || self.connection.rooms.is_own_occupant_jid(from);
+            let is_own =
+                |from: &Jid| from.as_str() == self.own_jid.as_str() || self.connection.rooms.is_own_occupant_jid(from);
             self.connection.registry.observe(&stanza, stanza.from.as_ref().is_some_and(is_own));
         }
         match stanza.kind {
@@ -26,13 +27,15 @@ impl Session<'_> {
                 }
                 None => self.emit(Event::Presence(stanza)),
             },
-            StanzaType::Iq(IqType::Result | IqType::Error) => match self.connection.rooms.on_archive_response(&stanza) {
-                Some((room, events)) => {
-                    self.emit_room_events(events);
-                    return self.query_missed_messages(&room);
+            StanzaType::Iq(IqType::Result | IqType::Error) => {
+                match self.connection.rooms.on_archive_response(&stanza) {
+                    Some((room, events)) => {
+                        self.emit_room_events(events);
+                        return self.query_missed_messages(&room);
+                    }
+                    None => self.connection.pending.resolve(stanza, &self.own_jid),
                 }
-                None => self.connection.pending.resolve(stanza, &self.own_jid),
-            },
+            }
             StanzaType::Iq(IqType::Get | IqType::Set) => return self.on_iq_request(stanza),
         }
         Ok(())

@@ -17,7 +17,8 @@ impl Session<'_> {
         }
         let is_error = on_message.kind == StanzaType::Message(MessageType::Error);
         // A message without a relevant extension element is reported unchanged. So is an error, whose children only echo the sent message.
-        let element = (!is_error && may_have_session_payload(&on_message)).then(|| on_message.to_element().ok()).flatten();
+        let element =
+            (!is_error && may_have_session_payload(&on_message)).then(|| on_message.to_element().ok()).flatten();
         let Some(element) = element else {
             self.emit(Event::Message(on_message));
             return Ok(());
@@ -37,7 +38,8 @@ impl Session<'_> {
     fn on_archive_result(&mut self, message: &Envelope, result: &Element) {
         let from = message.from.as_ref();
         let is_collected = ArchiveResult::parse(result).is_ok_and(|result| {
-            self.connection.rooms.collect_archive_result(from, &result) || self.connection.pending.collect_archive_result(from, result, &self.own_jid)
+            self.connection.rooms.collect_archive_result(from, &result)
+                || self.connection.pending.collect_archive_result(from, result, &self.own_jid)
         });
         if !is_collected {
             self.count_forged("dropping an unsolicited archive result", message);

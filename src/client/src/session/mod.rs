@@ -19,7 +19,7 @@ use crate::event::Event;
 use crate::extension::{QUEUED_AWAITING_MAX, QUEUED_MAX};
 use crate::management::{Input, Output};
 use crate::pending::PendingRequests;
-use crate::stream::{SessionStart, Reader, Stream, Writer};
+use crate::stream::{Reader, SessionStart, Stream, Writer};
 use crate::tls::TlsInfo;
 use crate::{Error, random};
 
@@ -165,12 +165,16 @@ impl<'a> Session<'a> {
 
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
         match command {
-            Command::Send(stanza) => {
+            Command::Send(mut stanza) => {
                 match (stanza.kind, &stanza.to) {
                     (StanzaType::Presence(PresenceType::Available), None) => {
                         self.connection.presence = Some(Box::new(stanza.clone()))
                     }
                     (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
+                    // XEP-0045 §7.14: the presence that leaves a room goes to the occupant's address.
+                    (StanzaType::Presence(PresenceType::Unavailable), Some(to)) => {
+                        stanza.to = self.connection.rooms.own_address(to).or(stanza.to.take());
+                    }
                     _ => {}
                 }
                 self.send(stanza)

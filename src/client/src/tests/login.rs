@@ -108,8 +108,9 @@ async fn only_the_pinned_certificate_is_trusted() {
 
 #[tokio::test]
 async fn login_fails_if_the_server_offers_no_tls() {
-    let error =
-        expect_error(log_in(LoginServer { identity: None, injected_plaintext: "", features: "" }, config(), false).await);
+    let error = expect_error(
+        log_in(LoginServer { identity: None, injected_plaintext: "", features: "" }, config(), false).await,
+    );
     assert!(matches!(error, Error::Negotiation(Failure::TlsNotOffered)), "{error}");
 }
 

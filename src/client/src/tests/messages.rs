@@ -68,7 +68,8 @@ async fn receipts_are_requested_and_reported() {
 #[tokio::test]
 async fn receipts_are_sent_only_when_configured() {
     for answer_receipts in [false, true] {
-        let (client, mut events, mut server) = ScriptedServer::with_client(Config { answer_receipts, ..config() }).await;
+        let (client, mut events, mut server) =
+            ScriptedServer::with_client(Config { answer_receipts, ..config() }).await;
         server.send(RECEIPT_REQUEST).await;
         // Neither an error nor a message without an id gets a receipt.
         server.send(&RECEIPT_REQUEST.replace("type='chat'", "type='error'")).await;

@@ -25,7 +25,11 @@ fn id_of(received: &str) -> &str {
 /// Waits until the client has handled everything that the server has sent, by pinging it.
 async fn wait_until_handled(server: &mut ScriptedServer) {
     server.send("<iq type='get' id='settle'><ping xmlns='urn:xmpp:ping'/></iq>").await;
-    assert_eq!(server.read_empty_element().await, "<iq type='result' id='settle'/>", "something else was answered before");
+    assert_eq!(
+        server.read_empty_element().await,
+        "<iq type='result' id='settle'/>",
+        "something else was answered before"
+    );
 }
 
 /// RFC 6121 §5: the client sends and receives chat messages.
@@ -132,7 +136,10 @@ async fn roster_and_subscription_requests_follow_rfc_6121() {
 
     let answering = async {
         let received = server.read_until("</iq>").await;
-        assert!(received.contains("jid='nurse@capulet.example'") && received.contains("subscription='remove'"), "{received}");
+        assert!(
+            received.contains("jid='nurse@capulet.example'") && received.contains("subscription='remove'"),
+            "{received}"
+        );
         let id = id_of(&received);
         server.send(&format!("<iq type='result' id='{id}'/>")).await;
     };

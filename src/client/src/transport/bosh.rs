@@ -56,7 +56,8 @@ struct Target {
 impl Target {
     async fn post(&self, idle: Option<Connection>, request: Bytes) -> Result<(Connection, Bytes), Error> {
         let attempt = async |idle: Option<Connection>| {
-            let mut connection = if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
+            let mut connection =
+                if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
             let response = connection
                 .send(
                     Method::POST,

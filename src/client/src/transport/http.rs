@@ -53,10 +53,14 @@ impl Network {
             return Ok((Box::new(connection), None));
         }
         let name = ServerName::try_from(host.to_owned()).map_err(|error| connect_error(url, error))?;
-        let handshake =
-            tokio::time::timeout(self.timeout, TlsConnector::from(cache.tls_config(trust, false)?).connect(name, connection));
-        let secured =
-            handshake.await.map_err(|_| Error::TimedOut("the TLS handshake"))?.map_err(|error| connect_error(url, error))?;
+        let handshake = tokio::time::timeout(
+            self.timeout,
+            TlsConnector::from(cache.tls_config(trust, false)?).connect(name, connection),
+        );
+        let secured = handshake
+            .await
+            .map_err(|_| Error::TimedOut("the TLS handshake"))?
+            .map_err(|error| connect_error(url, error))?;
         let tls = TlsInfo::from_connection(secured.get_ref().1);
         Ok((Box::new(secured), tls))
     }

@@ -62,7 +62,11 @@ pub(super) async fn read_body(
     response: Response<Incoming>,
     bytes_max: usize,
 ) -> Result<bytes::Bytes, Error> {
-    Ok(Limited::new(response.into_body(), bytes_max).collect().await.map_err(|error| connect_error(url, error))?.to_bytes())
+    Ok(Limited::new(response.into_body(), bytes_max)
+        .collect()
+        .await
+        .map_err(|error| connect_error(url, error))?
+        .to_bytes())
 }
 
 async fn discover(config: &Config) -> Result<Vec<String>, Error> {

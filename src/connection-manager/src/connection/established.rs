@@ -10,7 +10,7 @@ use vesta_xmpp::scan::Scanner;
 
 use super::Shared;
 use super::close::{self, END_TAG};
-use super::input::{StreamEnd, Input};
+use super::input::{Input, StreamEnd};
 use super::limits::AdmittedConnection;
 use super::output::Output;
 use super::transport::Transport;

@@ -114,7 +114,9 @@ impl Input {
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
             self.process(bytes, session, shared)
         }));
-        Poll::Ready(result.unwrap_or_else(|error| Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))))
+        Poll::Ready(
+            result.unwrap_or_else(|error| Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))),
+        )
     }
 
     fn process(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
@@ -183,7 +185,9 @@ fn handle_item(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<St
             None => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
         },
         Item::Element(element) => match Command::read(&element) {
-            Ok(Some(command)) => session.handle_management_command(&command, &shared.resumption).err().map(StreamEnd::failed),
+            Ok(Some(command)) => {
+                session.handle_management_command(&command, &shared.resumption).err().map(StreamEnd::failed)
+            }
             Ok(None) => Some(StreamEnd::failed(StreamCondition::UnsupportedStanzaType)),
             Err(condition) => Some(StreamEnd::failed(condition)),
         },

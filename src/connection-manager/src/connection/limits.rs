@@ -13,7 +13,7 @@ use vesta_common::pool::Permit;
 use vesta_xmpp::BareJid;
 
 use super::registrations::Registrations;
-use crate::budgets::{Budgets, AnonymousSource};
+use crate::budgets::{AnonymousSource, Budgets};
 use crate::config::LimitsConfig;
 use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
 use crate::reputation::{Failures, ReputationTracker, network_of};
@@ -71,12 +71,21 @@ impl Admission {
     }
 
     /// Admits a connection. Returns `None` if a limit is exceeded, and the caller then closes the connection silently.
-    pub(crate) fn admit(self: &Arc<Self>, ip: IpAddr, transport: TransportLabel, now: Instant) -> Option<AdmittedConnection> {
+    pub(crate) fn admit(
+        self: &Arc<Self>,
+        ip: IpAddr,
+        transport: TransportLabel,
+        now: Instant,
+    ) -> Option<AdmittedConnection> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
         let is_exempt = is_in(&self.limits.exempt, ip);
-        let source =
-            if transport == TransportLabel::Http { AnonymousSource::Http(network) } else { AnonymousSource::Stream(network) };
-        let permit = self.budgets.anonymous_connections.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(source), 1));
+        let source = if transport == TransportLabel::Http {
+            AnonymousSource::Http(network)
+        } else {
+            AnonymousSource::Stream(network)
+        };
+        let permit =
+            self.budgets.anonymous_connections.as_ref().map(|pool| pool.try_take((!is_exempt).then_some(source), 1));
         let admitted = if matches!(permit, Some(None)) {
             Err(LimitLabel::Memory)
         } else if is_exempt {
@@ -223,7 +232,8 @@ impl AdmittedConnection {
     pub(crate) async fn record_login_failure(&self, account: &BareJid) {
         let Admission { limits, reputation, .. } = &*self.admission;
         let Failures { per_address, .. } = reputation.record_failure(self.network, account).await;
-        if !self.is_exempt && per_address >= limits.failures_max && !reputation.is_banned(self.network, Instant::now()) {
+        if !self.is_exempt && per_address >= limits.failures_max && !reputation.is_banned(self.network, Instant::now())
+        {
             tracing::warn!(address = %self.network, failures = per_address, lasts = ?limits.ban_duration, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
             reputation.ban(self.network, limits.ban_duration).await;
         }
@@ -341,7 +351,9 @@ mod tests {
         let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("room");
         for number in 0..5 {
             assert!(admit(&admission, CLIENT_IP, Instant::now()).is_some());
-            guesser.record_login_failure(&BareJid::parse(&format!("guest{number}@capulet.example")).expect("a JID")).await;
+            guesser
+                .record_login_failure(&BareJid::parse(&format!("guest{number}@capulet.example")).expect("a JID"))
+                .await;
         }
         assert!(admit(&admission, CLIENT_IP, Instant::now()).is_none());
         assert!(admit(&admission, "192.0.2.8".parse().expect("an address"), Instant::now()).is_some());

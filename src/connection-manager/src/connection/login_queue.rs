@@ -137,9 +137,9 @@ impl LoginQueue {
         Ok(())
     }
 
-    /// Runs `work` once a slot is free.
-    pub(crate) async fn run<T>(&self, step: Step, run: impl Future<Output = T>) -> Result<T, Overloaded> {
-        self.run_with_permit(step, || Some(()), run).await
+    /// Runs the future once a slot is free.
+    pub(crate) async fn run<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Overloaded> {
+        self.run_with_permit(step, || Some(()), work).await
     }
 
     /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its share
@@ -154,7 +154,8 @@ impl LoginQueue {
         let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
         let is_over_share = permit.is_none();
         let average_duration = self.state.lock().queues[step as usize].average_duration;
-        let slot_time = Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
+        let slot_time =
+            Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
         let done = match timeout(if is_over_share { SLOT_TIME_OVER_SHARE } else { slot_time }, &mut work).await {
             Ok(done) => done,
             Err(_) => {
@@ -398,7 +399,9 @@ mod tests {
     async fn stalled_handshakes_over_their_share_give_their_places_back_early() {
         let (login_queue, mut tasks, start) = (login_queue(|_| ()), JoinSet::new(), Instant::now());
         let staller = login_queue.clone();
-        tasks.spawn(async move { staller.run_with_permit(Step::Handshake, || None::<()>, std::future::pending::<()>()).await });
+        tasks.spawn(async move {
+            staller.run_with_permit(Step::Handshake, || None::<()>, std::future::pending::<()>()).await
+        });
         yield_now().await;
         assert_eq!(login_queue.run(Step::Handshake, async {}).await, Ok(()));
         assert_eq!(start.elapsed(), SLOT_TIME_OVER_SHARE);

@@ -139,7 +139,9 @@ impl Shared {
         share_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
     ) -> Result<T, login_queue::Overloaded> {
-        self.login_queue.run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(share_key, 1), work).await
+        self.login_queue
+            .run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(share_key, 1), work)
+            .await
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

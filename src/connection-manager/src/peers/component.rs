@@ -10,11 +10,17 @@ use super::{PeerContext, parse_domain, tls};
 use crate::connection::limits::AdmittedConnection;
 use crate::random;
 
-pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, admitted: &AdmittedConnection, has_tls: bool) -> Result<Negotiated, CloseCause> {
+pub(super) async fn accept(
+    env: &PeerContext,
+    xml: &mut XmlStream,
+    admitted: &AdmittedConnection,
+    has_tls: bool,
+) -> Result<Negotiated, CloseCause> {
     if has_tls {
         tls::accept(env, xml, None).await?;
     }
-    let (name, id) = (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::hex(&random::bytes::<16>()));
+    let (name, id) =
+        (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::hex(&random::bytes::<16>()));
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
     let known = name.and_then(|name| Some((BareJid::parse(&name).ok()?, env.config.domains.greeting(&name)?)));
     let (queue, greeting) =

@@ -5,12 +5,19 @@ use vesta_xmpp::{Element, Secret, escape_into};
 
 use super::tls::Chain;
 use super::xml::{CloseCause, XmlStream};
-use super::{PeerContext, parse_domain, outgoing, queue_address};
+use super::{PeerContext, outgoing, parse_domain, queue_address};
 
 pub(super) const NAMESPACE: &str = "jabber:server:dialback";
 
 /// Writes a dialback element with the prefix `db`, because many servers recognise no other form.
-fn write(xml: &mut XmlStream, name: &str, (from, to): (&str, &str), id: Option<&str>, verdict: Option<bool>, key: &str) {
+fn write(
+    xml: &mut XmlStream,
+    name: &str,
+    (from, to): (&str, &str),
+    id: Option<&str>,
+    verdict: Option<bool>,
+    key: &str,
+) {
     xml.write(&format!("<db:{name}"));
     let verdict = verdict.map(|is_valid| if is_valid { "valid" } else { "invalid" });
     xml.write_attributes(&[("from", Some(from)), ("to", Some(to)), ("id", id), ("type", verdict)]);
@@ -62,10 +69,12 @@ pub(super) struct Request {
 impl Request {
     pub(super) fn read(env: &PeerContext, element: &Element, chain: &Chain) -> Result<Self, CloseCause> {
         let domains = &env.config.domains;
-        let local =
-            parse_domain(element.attribute("to")).filter(|it| domains.is_local(it)).ok_or(StreamCondition::HostUnknown)?;
-        let remote =
-            parse_domain(element.attribute("from")).filter(|it| domains.is_remote(it)).ok_or(StreamCondition::InvalidFrom)?;
+        let local = parse_domain(element.attribute("to"))
+            .filter(|it| domains.is_local(it))
+            .ok_or(StreamCondition::HostUnknown)?;
+        let remote = parse_domain(element.attribute("from"))
+            .filter(|it| domains.is_remote(it))
+            .ok_or(StreamCondition::InvalidFrom)?;
         let verified_id = match (element.name(), element.attribute("type")) {
             ("result", None) => None,
             ("verify", None) => Some(element.attribute("id").unwrap_or_default().to_owned()),
@@ -98,7 +107,12 @@ impl Request {
     }
 
     /// Returns the request and whether its key is valid. `stream_id` and `share_key` identify the requesting stream and its address.
-    pub(super) async fn check(self, env: PeerContext, stream_id: String, share_key: Option<std::net::IpAddr>) -> (Self, bool) {
+    pub(super) async fn check(
+        self,
+        env: PeerContext,
+        stream_id: String,
+        share_key: Option<std::net::IpAddr>,
+    ) -> (Self, bool) {
         let check = async {
             match &self.verified_id {
                 Some(id) => {
@@ -110,7 +124,8 @@ impl Request {
                     let _permit = env.shared.admission.budgets.dialbacks.take(share_key, 1).await;
                     let mut xml = outgoing::open(&env, &self.local, &self.remote, &mut Vec::new()).await?.xml;
                     let is_valid =
-                        request_verdict(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key).await?;
+                        request_verdict(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key)
+                            .await?;
                     xml.close(&CloseCause::Closed).await;
                     Ok(is_valid)
                 }

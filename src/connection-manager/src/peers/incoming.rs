@@ -73,7 +73,9 @@ pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, is_direct: bo
     let identity =
         base64::engine::general_purpose::STANDARD_NO_PAD.decode(element.text().trim().trim_end_matches('=')).ok();
     let is_own = |remote: &String| {
-        identity.as_ref().is_some_and(|it| it.is_empty() || parse_domain(str::from_utf8(it).ok()).as_ref() == Some(remote))
+        identity
+            .as_ref()
+            .is_some_and(|it| it.is_empty() || parse_domain(str::from_utf8(it).ok()).as_ref() == Some(remote))
     };
     let Some(remote) = certified.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {

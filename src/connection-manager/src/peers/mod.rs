@@ -125,7 +125,8 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
 pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
-    let Some((env, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now())) else {
+    let Some((env, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
+    else {
         return;
     };
     shared.peers.tasks.spawn(async move {

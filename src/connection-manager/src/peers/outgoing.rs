@@ -57,13 +57,19 @@ async fn negotiate_tls(
     Ok(EncryptedStream { xml, id, features, has_valid_certificate: verdict.is_ok() })
 }
 
-pub(super) async fn open(env: &PeerContext, local: &str, remote: &str, steps: &mut Vec<String>) -> Result<EncryptedStream, CloseCause> {
+pub(super) async fn open(
+    env: &PeerContext,
+    local: &str,
+    remote: &str,
+    steps: &mut Vec<String>,
+) -> Result<EncryptedStream, CloseCause> {
     if !env.config.domains.is_remote(remote) {
         return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
     }
     let peers = &env.shared.peers;
     let _permit = peers.dials.acquire().await;
-    let resolver = async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(CloseCause::Lost);
+    let resolver =
+        async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(CloseCause::Lost);
     let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
     let (routes, allowed): (Vec<Route>, _) = match parents.find_map(|name| env.config.routes.get(name)) {
         Some(route) => {
@@ -100,7 +106,11 @@ pub(super) async fn open(env: &PeerContext, local: &str, remote: &str, steps: &m
     Err(errors.into_iter().max_by_key(|error| !error.is_permanent()).unwrap_or(CloseCause::Closed))
 }
 
-pub(super) async fn connect(env: &PeerContext, queue: &BareJid, steps: &mut Vec<String>) -> Result<(XmlStream, Negotiated), CloseCause> {
+pub(super) async fn connect(
+    env: &PeerContext,
+    queue: &BareJid,
+    steps: &mut Vec<String>,
+) -> Result<(XmlStream, Negotiated), CloseCause> {
     let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
     let EncryptedStream { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
@@ -135,8 +145,11 @@ pub(super) async fn connect(env: &PeerContext, queue: &BareJid, steps: &mut Vec<
         xml.send(&Element::new(ns::STREAM_MANAGEMENT, "enable"));
         negotiated.awaits_management = true;
     }
-    let options =
-        [(is_bidi, "bidirectional"), (negotiated.awaits_management, "stream management"), (negotiated.has_ids, "deduplication")];
+    let options = [
+        (is_bidi, "bidirectional"),
+        (negotiated.awaits_management, "stream management"),
+        (negotiated.has_ids, "deduplication"),
+    ];
     let options: Vec<_> = options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name).collect();
     steps.push(format!(
         "the stream is ready; options: {}",

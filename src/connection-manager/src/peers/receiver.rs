@@ -12,7 +12,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
 
 use super::session::Negotiated;
 use super::xml::CloseCause;
-use super::{PeerContext, NEGOTIATION_TIMEOUT};
+use super::{NEGOTIATION_TIMEOUT, PeerContext};
 
 /// Reading pauses while this many stanzas or bytes await submission to a router (P7).
 const PENDING_MAX: (usize, usize) = (512, 1 << 20);
@@ -33,7 +33,16 @@ pub(super) struct Receiver {
 
 impl Receiver {
     pub(super) fn new(stream: u64) -> Self {
-        Self { stream, sequence: 0, next_id: None, pending: Vec::new(), bytes: 0, read: 0, accepted: 0, count_offset: 0 }
+        Self {
+            stream,
+            sequence: 0,
+            next_id: None,
+            pending: Vec::new(),
+            bytes: 0,
+            read: 0,
+            accepted: 0,
+            count_offset: 0,
+        }
     }
 
     pub(super) fn begin_counting(&mut self) {
@@ -49,7 +58,12 @@ impl Receiver {
         self.pending.len() < PENDING_MAX.0 && self.bytes < PENDING_MAX.1
     }
 
-    pub(super) fn receive(&mut self, env: &PeerContext, negotiated: &Negotiated, mut stanza: Envelope) -> Result<(), CloseCause> {
+    pub(super) fn receive(
+        &mut self,
+        env: &PeerContext,
+        negotiated: &Negotiated,
+        mut stanza: Envelope,
+    ) -> Result<(), CloseCause> {
         let domains = &env.config.domains;
         if negotiated.senders.is_empty() {
             return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
@@ -79,11 +93,18 @@ impl Receiver {
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
         self.bytes += stanza.weight();
-        self.pending.push((key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)), Arc::new(stanza)));
+        self.pending.push((
+            key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)),
+            Arc::new(stanza),
+        ));
     }
 
     /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.
-    pub(super) fn submit(&mut self, env: &PeerContext, negotiated: &Negotiated) -> Option<BoxFuture<'static, Option<u64>>> {
+    pub(super) fn submit(
+        &mut self,
+        env: &PeerContext,
+        negotiated: &Negotiated,
+    ) -> Option<BoxFuture<'static, Option<u64>>> {
         if self.pending.is_empty() {
             self.accepted = self.read;
             return None;

@@ -21,7 +21,7 @@ use super::receiver::Receiver;
 use super::sender::Sender;
 use super::tls::Chain;
 use super::xml::{CloseCause, XmlStream};
-use super::{PeerContext, NEGOTIATION_TIMEOUT, queue_address};
+use super::{NEGOTIATION_TIMEOUT, PeerContext, queue_address};
 use crate::connection::limits::AdmittedConnection;
 use crate::metrics::LimitLabel;
 
@@ -119,13 +119,22 @@ struct Session {
 }
 
 /// Serves a negotiated stream until it ends. `admitted` is `None` for a connection that this side has opened.
-pub(super) async fn run(env: PeerContext, xml: XmlStream, mut negotiated: Negotiated, admitted: Option<AdmittedConnection>) {
+pub(super) async fn run(
+    env: PeerContext,
+    xml: XmlStream,
+    mut negotiated: Negotiated,
+    admitted: Option<AdmittedConnection>,
+) {
     let (stream, now) = (crate::random::number(), Instant::now());
     if negotiated.is_incoming {
         negotiated.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
     }
-    let poll =
-        Poll { stream, authentication: negotiated.authentication.clone(), steps: negotiated.steps.clone(), ..Poll::default() };
+    let poll = Poll {
+        stream,
+        authentication: negotiated.authentication.clone(),
+        steps: negotiated.steps.clone(),
+        ..Poll::default()
+    };
     let mut session = Session {
         rates: [Bucket::new(env.config.stanza_rate, now), Bucket::new(env.config.byte_rate, now)],
         env,
@@ -235,7 +244,9 @@ impl Session {
             self.negotiated.is_sending = false;
             // A bidirectional stream stays open, because the peer may be sending on it.
             match self.negotiated.is_component() {
-                true => return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances")),
+                true => {
+                    return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
+                }
                 false if self.negotiated.senders.is_empty() => self.begin_closing(),
                 false => {}
             }

@@ -112,9 +112,10 @@ pub(super) async fn connect(
         )));
     config.resumption = Resumption::disabled();
     config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));
-    let name =
-        ServerName::try_from(domain_to_ascii(remote)).map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name")))?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(handshake_error)?;
+    let name = ServerName::try_from(domain_to_ascii(remote))
+        .map_err(|_| CloseCause::NoServer(format!("{remote} is not a DNS name")))?;
+    let stream =
+        TlsConnector::from(Arc::new(config)).connect(name, xml.take_io().await?).await.map_err(handshake_error)?;
     let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     *xml = XmlStream::new(stream);
     Ok(chain)

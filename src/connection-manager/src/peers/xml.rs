@@ -44,7 +44,9 @@ impl CloseCause {
 
     pub(super) fn is_permanent(&self) -> bool {
         match self {
-            CloseCause::PeerError(error) => matches!(error.condition, StreamCondition::HostUnknown | StreamCondition::HostGone),
+            CloseCause::PeerError(error) => {
+                matches!(error.condition, StreamCondition::HostUnknown | StreamCondition::HostGone)
+            }
             other => matches!(other, CloseCause::NoServer(_)),
         }
     }
@@ -69,7 +71,9 @@ impl fmt::Display for CloseCause {
         };
         match self {
             CloseCause::Closed => formatter.write_str("the peer has closed the stream"),
-            CloseCause::PeerError(error) => write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error)),
+            CloseCause::PeerError(error) => {
+                write!(formatter, "the peer has sent <{}/> {}", error.condition.name(), text(error))
+            }
             CloseCause::Refused(error) => write!(formatter, "{} ({})", text(error), error.condition.name()),
             CloseCause::Lost(cause) | CloseCause::NoServer(cause) => formatter.write_str(cause),
         }

@@ -34,8 +34,10 @@ const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
 impl Failures {
     /// The delay before an attempt's result: zero within the allowance, then doubling with each failure.
     pub fn delay(self) -> Duration {
-        let excess =
-            self.per_account.saturating_sub(ALLOWANCE_PER_ACCOUNT).max(self.per_address.saturating_sub(ALLOWANCE_PER_ADDRESS));
+        let excess = self
+            .per_account
+            .saturating_sub(ALLOWANCE_PER_ACCOUNT)
+            .max(self.per_address.saturating_sub(ALLOWANCE_PER_ADDRESS));
         match excess {
             0 => Duration::ZERO,
             _ => Duration::from_millis(125 << excess.min(6)).min(DELAY_MAX),
@@ -54,12 +56,7 @@ pub(super) struct FailedLogins {
 
 impl FailedLogins {
     pub(super) fn new(ttl: Duration) -> Self {
-        Self {
-            hasher: RandomState::new(),
-            ttl,
-            per_account: Mutex::default(),
-            per_address: Mutex::default(),
-        }
+        Self { hasher: RandomState::new(), ttl, per_account: Mutex::default(), per_address: Mutex::default() }
     }
 
     /// The current failure counts of `address`, in total and at `account`.
@@ -169,7 +166,11 @@ mod tests {
             failed_logins.record_failure(ADDRESS, &account("juliet"), now);
         }
         assert_eq!(failed_logins.failures(ADDRESS, &account("juliet"), now).delay(), DELAY_MAX);
-        assert_eq!(failed_logins.failures(ADDRESS, &account("nurse"), now).delay(), Duration::ZERO, "behind the same address");
+        assert_eq!(
+            failed_logins.failures(ADDRESS, &account("nurse"), now).delay(),
+            Duration::ZERO,
+            "behind the same address"
+        );
         assert_eq!(
             failed_logins.failures(OTHER_ADDRESS, &account("juliet"), now).delay(),
             Duration::ZERO,

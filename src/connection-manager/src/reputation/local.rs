@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use vesta_xmpp::BareJid;
 
 use super::failed_logins::FailedLogins;
-use super::{FAILURES_TTL, Failures, ClusterReport, ReputationStore, Unavailable};
+use super::{ClusterReport, FAILURES_TTL, Failures, ReputationStore, Unavailable};
 
 /// The longest ban: ten years.
 const BAN_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -81,7 +81,7 @@ impl ReputationStore for LocalReputation {
     }
 
     async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
-        self.set_ban(address, lasts);
+        self.set_ban(address, duration);
         Ok(())
     }
 

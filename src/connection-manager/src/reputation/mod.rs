@@ -23,8 +23,8 @@ use async_trait::async_trait;
 use vesta_xmpp::BareJid;
 
 pub use local::LocalReputation;
-pub use vesta_common::client_address::network_of;
 pub(crate) use tracker::ReputationTracker;
+pub use vesta_common::client_address::network_of;
 
 /// Failed logins expire together, this long after the first one.
 pub const FAILURES_TTL: Duration = Duration::from_secs(600);

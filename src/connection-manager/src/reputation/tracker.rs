@@ -41,7 +41,13 @@ pub(crate) struct ReputationTracker {
 impl ReputationTracker {
     /// Uses the `shared` store, if there is one.
     pub(crate) fn new(shared: Option<Arc<dyn ReputationStore>>, metrics: Metrics) -> Self {
-        Self { local: LocalReputation::default(), shared, is_shared_available: Mutex::default(), remote_connections: Mutex::default(), metrics }
+        Self {
+            local: LocalReputation::default(),
+            shared,
+            is_shared_available: Mutex::default(),
+            remote_connections: Mutex::default(),
+            metrics,
+        }
     }
 
     /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local addresses.
@@ -193,7 +199,7 @@ mod tests {
             self.unless_stalled().await.exchange(local_connections).await
         }
         async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
-            self.unless_stalled().await.ban(address, lasts).await
+            self.unless_stalled().await.ban(address, duration).await
         }
         async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
             self.unless_stalled().await.lift_ban(address).await

@@ -59,8 +59,11 @@ fn ended_with_error(output: &str, condition: &str) -> bool {
         "restricted-xml" => &["restricted-xml", "not-well-formed"],
         _ => &["unsupported-encoding", "not-well-formed"],
     };
-    let has_condition = |condition: &&str| output.contains(&format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>"));
-    alternatives.iter().any(has_condition) && output.matches("<stream:error>").count() == 1 && output.ends_with("</stream:stream>")
+    let has_condition =
+        |condition: &&str| output.contains(&format!("<{condition} xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>"));
+    alternatives.iter().any(has_condition)
+        && output.matches("<stream:error>").count() == 1
+        && output.ends_with("</stream:stream>")
 }
 
 #[test]

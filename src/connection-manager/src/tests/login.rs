@@ -8,7 +8,7 @@ use vesta_xmpp::sasl::{Answer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, StreamError};
 
-use super::client::{PlaintextClient, PLAIN, STARTTLS, bind, handshake, tls_config};
+use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, tls_config};
 use super::router::{SHARD, chat, session};
 use super::{Client, HOSTS, World, run};
 use crate::config::{LimitsConfig, Rate};
@@ -54,7 +54,8 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
         let mut config = tls_config(&world);
         config.alpn_protocols.clear();
-        let mut juliet = Client::from_io(handshake(plaintext.into_inner(), config, HOSTS[0]).await.expect("a handshake"));
+        let mut juliet =
+            Client::from_io(handshake(plaintext.into_inner(), config, HOSTS[0]).await.expect("a handshake"));
 
         let features = juliet.open(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256-PLUS</mechanism>"), "{features}");

@@ -4,8 +4,8 @@
 //! sleeps: each step waits for an expected output.
 
 mod client;
-mod hostile;
 mod drain;
+mod hostile;
 mod login;
 mod management;
 mod registration;

@@ -28,7 +28,9 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
 pub(super) async fn resumable_client(world: &World, router: &mut Router) -> (Client, String, Digest) {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;
-    let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
+    let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+        panic!("expected a Resumable event")
+    };
     router.accept(7, 1).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='").await;
     let id = juliet.expect("'").await.trim_end_matches('\'').to_owned();
@@ -75,7 +77,9 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
         juliet.expect("before</body></message>").await;
         assert_eq!(router.expect_delivered(7).await, 1);
         juliet.send(ENABLE).await;
-        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
+        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+            panic!("expected a Resumable event")
+        };
         assert_eq!((resumable.seconds, resumable.sent_before), (300, Sequence(1)));
         router.deliver(7, 1, 2, chat("behind")).await;
         router.accept(7, 1).await;
@@ -91,7 +95,9 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
         let mut router = world.router().await;
         let mut juliet = world.juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='1' max='60'/>").await;
-        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else { panic!("expected a Resumable event") };
+        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+            panic!("expected a Resumable event")
+        };
         assert_eq!(resumable.seconds, 60);
         router.accept(7, 1).await;
         juliet.expect(" max='60' location='verona.example:5222'/>").await;
@@ -158,7 +164,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             let mut stanza = Envelope::clone(&chat(body));
             // The second is older than the first.
-            stanza.logged = 100 - sequence;
+            stanza.set_stored_id(100 - sequence);
             router.deliver(7, 1, sequence, Arc::new(stanza)).await;
             juliet.expect(&format!("{body}</body></message>")).await;
         }

@@ -138,7 +138,14 @@ impl Router {
     }
 
     /// Like [`Router::deliver`], but addresses the session in `epoch`.
-    pub(super) async fn deliver_in_epoch(&self, epoch: u32, number: u64, term: u64, sequence: u64, stanza: Arc<Envelope>) {
+    pub(super) async fn deliver_in_epoch(
+        &self,
+        epoch: u32,
+        number: u64,
+        term: u64,
+        sequence: u64,
+        stanza: Arc<Envelope>,
+    ) {
         let target = Target { session: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
         self.send(ToManager::Deliver {
             shard: SHARD,

@@ -5,11 +5,13 @@ use std::time::Duration;
 use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
-use vesta_wire::attach::{Announced, EndReason, Inbound, Leader, OLDEST_VERSION, RouterInfo, Target, ToManager, ToRouter};
+use vesta_wire::attach::{
+    Announced, EndReason, Inbound, Leader, OLDEST_VERSION, RouterInfo, Target, ToManager, ToRouter,
+};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
+use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
 
 use super::client::{PlaintextClient, handshake, tls_config};
 use super::router::{Router, SHARD, chat, leader, session};
@@ -61,7 +63,8 @@ fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
         let mut old = world.dialer.accept("verona").await;
         assert!(matches!(old.next().await, ToRouter::Hello { .. }));
         let (node, shards) = (NodeId(1), super::router::SHARDS);
-        old.send(ToManager::Welcome { version: OLDEST_VERSION - 1, node, shards, routers: vec![], leaders: vec![] }).await;
+        old.send(ToManager::Welcome { version: OLDEST_VERSION - 1, node, shards, routers: vec![], leaders: vec![] })
+            .await;
         // The manager dials again, because the router may have been upgraded.
         world.dialer.accept("verona").await.welcome(1, &["verona"]).await;
     });
@@ -137,7 +140,9 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
             Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
         let dedup_key = DedupKey { sender: 3, sequence: 4, origin: 0 };
         router.deliver(7, 1, 1, Arc::new(room_message.clone())).await;
-        router.deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("in no log")) })).await;
+        router
+            .deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("in no log")) }))
+            .await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
             if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } = router.next().await {
@@ -398,8 +403,16 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
             assert_eq!(expect_announcement(&mut router).await, (0, 0));
         }
         // The first of the two leaders has accepted a frame that the second does not know.
-        answer_announcement(&router, Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false }).await;
-        answer_announcement(&router, Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false }).await;
+        answer_announcement(
+            &router,
+            Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false },
+        )
+        .await;
+        answer_announcement(
+            &router,
+            Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false },
+        )
+        .await;
         for n in 1..=2 {
             assert_eq!(router.expect_stanza(7).await.0, n);
         }

@@ -234,7 +234,8 @@ const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 #[test]
 fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {
     let directory = "/proc/no-such-directory".into();
-    let config = crate::TlsConfig { certificates: Vec::new(), directory, reload_every: std::time::Duration::from_secs(5) };
+    let config =
+        crate::TlsConfig { certificates: Vec::new(), directory, reload_every: std::time::Duration::from_secs(5) };
     let certificates =
         crate::tls::Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("a temporary certificate");
     certificates.reload_changed();

@@ -2,7 +2,7 @@
 
 use tokio::io::AsyncWriteExt;
 
-use super::client::{PlaintextClient, PLAIN, STARTTLS, bind, handshake, header, tls_config};
+use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, header, tls_config};
 use super::{Client, HOSTS, Router, World, run};
 
 /// Logs in over TLS with `gap` before and after every element.

@@ -88,8 +88,10 @@ pub(crate) async fn accept(
     let mut stream = Box::new(handshake.into_stream(config.clone()).await?);
     let connection = stream.get_mut().1;
     connection.set_buffer_limit(Some(BUFFER_BYTES));
-    let bindings =
-        ChannelBindings { tls_exporter: exported_key(connection), tls_server_end_point: host.end_point_binding.clone() };
+    let bindings = ChannelBindings {
+        tls_exporter: exported_key(connection),
+        tls_server_end_point: host.end_point_binding.clone(),
+    };
     Ok((stream, bindings))
 }
 

@@ -89,7 +89,11 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    Ok(IssuedCertificate { chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(), key: key.serialize_pem(), ca: ca.pem() })
+    Ok(IssuedCertificate {
+        chain: params.signed_by(&key, &ca)?.pem() + &ca.pem(),
+        key: key.serialize_pem(),
+        ca: ca.pem(),
+    })
 }
 
 /// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC 5280 §4.2.1.10).

@@ -58,7 +58,8 @@ impl Uplink {
     /// Waits until no router at `address` is linked, and returns the one to dial there. `None`: no router has that address any more.
     /// Two routers are listed at one address while one of them is down and the other has inherited its IP address.
     pub(super) async fn next_router_to_dial(&self, address: &str) -> Option<RouterInfo> {
-        let at_address = || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
+        let at_address =
+            || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
         let is_linked = || at_address().iter().any(|router| self.routes.read().is_linked(router.node));
         self.changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
         at_address().pop()

@@ -54,7 +54,9 @@ impl Uplink {
                 // The requester sees its sender dropped and retries.
                 link.take_pending(request);
             }
-            ToManager::Announced { session, epoch, outcome } => self.handle_announce_reply(link, session, epoch, outcome),
+            ToManager::Announced { session, epoch, outcome } => {
+                self.handle_announce_reply(link, session, epoch, outcome)
+            }
             ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
                 let is_taken = self.deliver(link, shard, term, &targets, &stanza, trace);
                 link.record_receipt(receipt, is_taken);

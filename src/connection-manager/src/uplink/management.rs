@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use vesta_wire::Sequence;
 use vesta_xmpp::Envelope;
-use vesta_xmpp::management::{Counters, Resumable, HandledCountTooHigh};
+use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ACK_REQUEST_STANZAS: u64 = 8;
@@ -157,7 +157,8 @@ impl StreamManagement {
 
     /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_BYTES`] is reached.
     pub(super) fn should_request_ack_mid_batch(&mut self, sent: Sequence) -> bool {
-        let is_due = self.bytes_since_request >= ACK_REQUEST_BYTES && !matches!(self.resumption, Resumption::Requested(..));
+        let is_due =
+            self.bytes_since_request >= ACK_REQUEST_BYTES && !matches!(self.resumption, Resumption::Requested(..));
         if is_due {
             self.record_ack_request(sent);
         }
@@ -176,8 +177,11 @@ impl StreamManagement {
         let before = self.counters.acknowledged();
         self.counters.acknowledge(handled, sent.0)?;
         let newly_acked = (self.counters.acknowledged() - before) as usize;
-        self.unacked_bytes -=
-            self.unacked_queue.drain(..newly_acked.min(self.unacked_queue.len())).map(|stanza| stanza.weight()).sum::<usize>();
+        self.unacked_bytes -= self
+            .unacked_queue
+            .drain(..newly_acked.min(self.unacked_queue.len()))
+            .map(|stanza| stanza.weight())
+            .sum::<usize>();
         if newly_acked > 0 {
             self.stalled_sweeps = 0;
         }
@@ -322,7 +326,10 @@ mod tests {
         let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
         let large = Envelope { content: vec![b' '; BACKLOG_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
         (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
-        assert!(management.has_backlog() && management.should_request_ack(Sequence(4)), "asked although there are few stanzas");
+        assert!(
+            management.has_backlog() && management.should_request_ack(Sequence(4)),
+            "asked although there are few stanzas"
+        );
         (0..STALLED_SWEEPS).for_each(|_| management.sweep());
         assert!(!management.has_backlog());
         management.handle_ack(1, Sequence(4)).expect("not too many");
@@ -351,6 +358,9 @@ mod tests {
         assert_eq!(management.acknowledged(), Sequence(5));
         assert!(management.should_request_ack(Sequence(7)));
         management.handle_ack(1, Sequence(7)).expect("not too many");
-        assert!(!management.should_request_ack(Sequence(7)), "after a partial ack, the next request waits for a new stanza");
+        assert!(
+            !management.should_request_ack(Sequence(7)),
+            "after a partial ack, the next request waits for a new stanza"
+        );
     }
 }

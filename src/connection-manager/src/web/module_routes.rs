@@ -14,7 +14,8 @@ const NAMESPACE: &str = "urn:vesta:http";
 const BODY_BYTES_MAX: usize = 16 * 1024;
 const TARGET_BYTES_MAX: usize = 4 * 1024;
 /// Forbids scripts, because module responses share their origin with the chat page.
-const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
+const CONTENT_SECURITY_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
 
 pub(super) async fn respond(web: &Web, request: Request) -> Result<Response, HttpError> {
     let (head, body) = request.into_parts();

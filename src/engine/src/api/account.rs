@@ -13,7 +13,7 @@ use super::timers::Timers;
 use crate::data::ports::Ports;
 use crate::data::roster::Roster;
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{MessageStoreCache, INITIAL_DEDUP_ENTRIES, DEDUP_ENTRIES_MAX};
+use crate::data::writes::{DEDUP_ENTRIES_MAX, INITIAL_DEDUP_ENTRIES, MessageStoreCache};
 
 /// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
 #[derive(Debug)]
@@ -196,11 +196,13 @@ impl Account {
     pub(crate) async fn load_message_store(&mut self, ports: &dyn Ports) -> Result<(), StoreError> {
         if !self.message_store.is_loaded() {
             ports.load_archive_ids().await?;
-            let mut state = ports.yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
+            let mut state = ports
+                .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
             let (messages, since) = (ports.recent().messages(&self.jid), ports.remembers_since());
             // The first few entries nearly always cover the window.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
-                state = ports.yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;
+                state = ports
+                    .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;
             }
             messages.inherit(&state.recent, since);
             self.message_store.set_loaded(&state);

@@ -14,11 +14,11 @@ use super::groups;
 use super::hooks::Hooks;
 use super::service::HostedService;
 use crate::data::archive_ids::ArchiveIds;
-use crate::data::host::{DomainKind, Host};
-use crate::data::message_store::{StoredId, StoredQuery, DedupHash, View};
-use crate::data::login_cache::LoginCache;
-use crate::data::ports::{Ports, Sessions, OutcomeUnknown};
 use crate::data::dedup::KeyHash;
+use crate::data::host::{DomainKind, Host};
+use crate::data::login_cache::LoginCache;
+use crate::data::message_store::{DedupHash, StoredId, StoredQuery, View};
+use crate::data::ports::{OutcomeUnknown, Ports, Sessions};
 use crate::data::roster::Roster;
 use crate::data::secrets;
 use crate::data::session::{Activity, Session, SessionChange, SessionKey, Slot};
@@ -166,7 +166,8 @@ impl<'a> Context<'a> {
 
     /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
     pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
-        let (pending, peer) = (self.account.message_store.offline_writes_from(sender) as u64, Some(sender.clone().into()));
+        let (pending, peer) =
+            (self.account.message_store.offline_writes_from(sender) as u64, Some(sender.clone().into()));
         let query =
             StoredQuery { view: View::Waiting, peer, after: None, before: None, ids: None, limit: 0, backwards: false };
         Ok(pending + self.store().log_count(&self.account.jid, &query).await?)
@@ -210,7 +211,8 @@ impl<'a> Context<'a> {
         if entity.bare_str() == self.account.jid.as_str() {
             return Ok(true);
         }
-        Ok(self.account.roster(self.ports).await?.is_subscriber(entity) || groups::current(self).await?.contains(entity))
+        Ok(self.account.roster(self.ports).await?.is_subscriber(entity)
+            || groups::current(self).await?.contains(entity))
     }
 
     /// Writes changes to the account's durable data atomically. Only the engine may change the roster.

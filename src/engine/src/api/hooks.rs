@@ -29,7 +29,7 @@ pub use super::event::{
     SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
 pub(crate) use super::filter::RuleSet;
-pub use super::filter::{Direction, Filter, Rules, FilterDecision, Watcher};
+pub use super::filter::{Direction, Filter, FilterDecision, Rules, Watcher};
 use super::groups::GroupSource;
 use super::http::HttpHandler;
 pub(crate) use super::messaging::receive_signal;
@@ -310,7 +310,10 @@ impl Hooks {
 
     /// The namespaces that [`Hooks::extend_service`] has added to a service, for its disco features.
     pub fn service_features(&self, domain: &str) -> impl Iterator<Item = &'static str> {
-        self.service_extensions.iter().filter(move |(service, ..)| service == domain).map(|(_, namespace, _)| *namespace)
+        self.service_extensions
+            .iter()
+            .filter(move |(service, ..)| service == domain)
+            .map(|(_, namespace, _)| *namespace)
     }
 
     /// Receives the signals of this name ([`Context::signal`]).
@@ -515,3 +518,7 @@ impl Hooks {
         &self.stream_features
     }
 }
+
+/// The former name of [`FilterDecision`].
+#[deprecated(note = "renamed to `FilterDecision`")]
+pub use FilterDecision as Ruling;

@@ -63,7 +63,8 @@ pub(crate) async fn respond(context: &mut Context<'_>, stanza: &Envelope) -> IqA
     let request = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
     let [method, path, query] = ["method", "path", "query"].map(|name| request.attribute(name).unwrap_or_default());
     let covers = |route: &str| route == path || (route.ends_with('/') && path.starts_with(route));
-    let route = context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
+    let route =
+        context.hooks.http_routes.iter().find(|(route_method, route, _)| *route_method == method && covers(route));
     let (.., handler) = route.filter(|_| context.account.jid.is_domain()).ok_or(Condition::ItemNotFound)?;
     let body = decode_base64(&request.text()).map_err(|_| Condition::BadRequest)?;
     let response = handler.respond(context, HttpRequest { path: path.into(), query: query.into(), body }).await?;

@@ -75,7 +75,8 @@ impl Context<'_> {
     pub async fn create_entity(&mut self) -> Result<bool, StoreError> {
         let no_credentials = Credentials { verifiers: std::collections::BTreeMap::new() };
         let (ports, entity) = (self.ports, self.account.jid.clone());
-        let created = ports.yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
+        let created = ports
+            .yield_if_fenced(ports.store().create_account(ports.fence(), &entity, &no_credentials, ports.now()).await);
         self.account.reset(created.is_ok().then_some(true));
         created
     }
@@ -85,7 +86,8 @@ impl Context<'_> {
     /// # Errors
     /// The store failed.
     pub async fn remove_entity(&mut self) -> Result<(), StoreError> {
-        let removed = self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
+        let removed =
+            self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
         self.account.reset(removed.is_ok().then_some(false));
         removed.map(drop)
     }

@@ -14,9 +14,9 @@
 //! account's own traffic.
 //!
 //! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
-//! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it ([`vesta_xmpp::Flags::AGAIN`]).
-//! Unstored messages and requests to clients are deduplicated by the sessions that received them ([`vesta_xmpp::Postmark`]). All other
-//! stanzas are known only to the leader that processed them.
+//! it was delivered. The first retransmission of such a message is delivered to the sessions that lack it
+//! ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]). Unstored messages and requests to clients are deduplicated by the sessions that received them
+//! ([`vesta_xmpp::DedupKey`]). All other stanzas are known only to the leader that processed them.
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -25,7 +25,7 @@ use std::time::Duration;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::{HashMap, RandomState};
 
-use super::message_store::{StoredId, DedupHash};
+use super::message_store::{DedupHash, StoredId};
 use super::time::Timestamp;
 
 /// The interval at which to call [`DedupTable::rotate`]. It equals the default resumption timeout, after which a client resends its
@@ -141,7 +141,11 @@ impl AccountDedup<'_> {
     }
 
     /// Whether all of these entries are within the window.
-    pub(crate) fn all_in_window(self, stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)], since: Timestamp) -> bool {
+    pub(crate) fn all_in_window(
+        self,
+        stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
+        since: Timestamp,
+    ) -> bool {
         stored.iter().all(|(id, ..)| *id >= StoredId::first_of(since))
     }
 
@@ -196,6 +200,26 @@ pub fn window_start(now: Timestamp) -> Timestamp {
     Timestamp(now.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64))
 }
 
+/// The former name of [`ROTATION_INTERVAL`].
+#[deprecated(note = "renamed to `ROTATION_INTERVAL`")]
+pub const TURN_EVERY: Duration = ROTATION_INTERVAL;
+
+/// The former name of [`KEYS_PER_PERIOD_MAX`].
+#[deprecated(note = "renamed to `KEYS_PER_PERIOD_MAX`")]
+pub const YOUNG_MAX: usize = KEYS_PER_PERIOD_MAX;
+
+/// The former name of [`DedupTable`].
+#[deprecated(note = "renamed to `DedupTable`")]
+pub type Recent = DedupTable;
+
+/// The former name of [`KeyHash`].
+#[deprecated(note = "renamed to `KeyHash`")]
+pub use KeyHash as Name;
+
+/// The former name of [`window_start`].
+#[deprecated(note = "renamed to `window_start`")]
+pub use window_start as before_a_turn;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -235,7 +259,11 @@ mod tests {
         let messages = recent.messages(&juliet);
         let (young, old) = (StoredId::first_of(NOW), StoredId::first_of(Timestamp(1)));
         messages.insert(young, hashes(8, 0));
-        let stored = [(young, Some(DedupHash(8)), None), (young, Some(DedupHash(7)), Some(DedupHash(6))), (old, Some(DedupHash(5)), None)];
+        let stored = [
+            (young, Some(DedupHash(8)), None),
+            (young, Some(DedupHash(7)), Some(DedupHash(6))),
+            (old, Some(DedupHash(5)), None),
+        ];
         messages.inherit(&stored, window_start(NOW));
         assert!(!messages.claim(hashes(8, 0)), "a key that this leader recorded is not inherited");
         assert!(messages.claim(hashes(7, 6)) && !messages.claim(hashes(7, 6)));

@@ -62,7 +62,14 @@ impl LoginCache {
     }
 
     /// Caches a verifier, unless an account has changed since `change_count` was taken.
-    pub(crate) fn insert(&self, change_count: ChangeCount, fence: Fence, account: &BareJid, hash: Hash, found: LoginVerifier) {
+    pub(crate) fn insert(
+        &self,
+        change_count: ChangeCount,
+        fence: Fence,
+        account: &BareJid,
+        hash: Hash,
+        found: LoginVerifier,
+    ) {
         let mut state = self.state();
         if state.changes != change_count.0 {
             return;
@@ -83,7 +90,13 @@ impl LoginCache {
     }
 
     /// Caches the generation of an accepted login, unless an account has changed since `change_count` was taken.
-    pub(crate) fn record_accepted(&self, change_count: ChangeCount, fence: Fence, account: &BareJid, generation: Generation) {
+    pub(crate) fn record_accepted(
+        &self,
+        change_count: ChangeCount,
+        fence: Fence,
+        account: &BareJid,
+        generation: Generation,
+    ) {
         let mut state = self.state();
         if state.changes != change_count.0 {
             return;

@@ -126,7 +126,7 @@ pub struct MessageEntry {
     pub archived: bool,
     /// Whether the entry is an offline message that awaits delivery.
     pub waiting: bool,
-    /// The stanza as standalone XML ([`vesta_xmpp::Envelope::write_alone`]).
+    /// The stanza as standalone XML ([`vesta_xmpp::Envelope::write_standalone`]).
     pub stanza: Bytes,
 }
 
@@ -214,8 +214,32 @@ pub(crate) fn attach_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds,
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());
     }
-    stanza.logged = id.0;
+    stanza.set_stored_id(id.0);
 }
+
+/// The former name of [`StoredId`].
+#[deprecated(note = "renamed to `StoredId`")]
+pub use StoredId as LogId;
+
+/// The former name of [`DedupHash`].
+#[deprecated(note = "renamed to `DedupHash`")]
+pub use DedupHash as Mark;
+
+/// The former name of [`MessageEntry`].
+#[deprecated(note = "renamed to `MessageEntry`")]
+pub type LogEntry = MessageEntry;
+
+/// The former name of [`MessageStoreState`].
+#[deprecated(note = "renamed to `MessageStoreState`")]
+pub type LogState = MessageStoreState;
+
+/// The former name of [`StoredQuery`].
+#[deprecated(note = "renamed to `StoredQuery`")]
+pub type LogQuery = StoredQuery;
+
+/// The former name of [`StoredMessage`].
+#[deprecated(note = "renamed to `StoredMessage`")]
+pub type LoggedMessage = StoredMessage;
 
 #[cfg(test)]
 mod tests {

@@ -12,18 +12,18 @@
 
 pub(crate) mod access;
 pub mod archive_ids;
+pub mod dedup;
 pub(crate) mod delivery_class;
 pub(crate) mod entity;
 pub(crate) mod errors;
 pub mod extension;
 pub mod host;
 pub(crate) mod identity;
-pub mod message_store;
 pub(crate) mod login_cache;
+pub mod message_store;
 pub(crate) mod passwords;
 pub mod ports;
 pub(crate) mod provider;
-pub mod dedup;
 pub(crate) mod roster;
 pub(crate) mod secrets;
 pub mod session;

@@ -5,11 +5,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use super::archive_ids::ArchiveIds;
+use super::dedup::DedupTable;
 use super::delivery_class::DeliveryClass;
 use super::entity::RecordChange;
 use super::host::DomainKind;
-use super::message_store::{StoredId, DedupHash};
-use super::dedup::DedupTable;
+use super::message_store::{DedupHash, StoredId};
 use super::session::{Activity, Session, SessionChange, SessionKey};
 use super::store::{Change, Fence, Store, StoreError};
 use super::time::Timestamp;
@@ -17,7 +17,7 @@ use super::writes::WriteContinuation;
 use async_trait::async_trait;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, DedupKey, StreamError};
+use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Jid, StreamError};
 
 /// An account's sessions, usually one or two.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
@@ -156,7 +156,7 @@ pub trait StorePorts {
     /// The store.
     fn store(&self) -> &dyn Store;
 
-    /// Submits changes without waiting. `logged` comes back through [`Engine::logged`](crate::Engine::logged) when they
+    /// Submits changes without waiting. `logged` comes back through [`Engine::write_completed`](crate::Engine::write_completed) when they
     /// complete, in the order of the calls and ahead of later events. The event's sender waits for that too. Without
     /// changes it only waits for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation);
@@ -196,3 +196,7 @@ impl dyn Ports + '_ {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the shard has no leader or no quorum")]
 pub struct OutcomeUnknown;
+
+/// The former name of [`OutcomeUnknown`].
+#[deprecated(note = "renamed to `OutcomeUnknown`")]
+pub use OutcomeUnknown as Undecided;

@@ -1,6 +1,6 @@
 //! Derives keys, loads the secrets that all routers share, and runs CPU-heavy work off the event threads.
 
-use super::ports::{Ports, OutcomeUnknown};
+use super::ports::{OutcomeUnknown, Ports};
 use super::store::StoreError;
 use std::sync::{Arc, Mutex};
 use vesta_xmpp::Secret;

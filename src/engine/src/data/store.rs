@@ -10,7 +10,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{Access, Generation};
-use super::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage};
+use super::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::roster::RosterItem;
 use super::time::Timestamp;
 
@@ -133,7 +133,7 @@ pub enum Change {
     LogReplace {
         /// The entry.
         id: StoredId,
-        /// As [`LogEntry::stanza`].
+        /// As [`MessageEntry::stanza`].
         stanza: Bytes,
     },
     /// Marks the entry as an offline message.
@@ -293,7 +293,12 @@ pub trait Store: Send + Sync + 'static {
 
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
     /// `None` if the store has no search index.
-    async fn log_search(&self, _: &BareJid, _text: &str, _query: &StoredQuery) -> Result<Option<Vec<StoredId>>, StoreError> {
+    async fn log_search(
+        &self,
+        _: &BareJid,
+        _text: &str,
+        _query: &StoredQuery,
+    ) -> Result<Option<Vec<StoredId>>, StoreError> {
         Ok(None)
     }
 

@@ -264,7 +264,9 @@ mod tests {
             Subscribe => (Yes, StateFlags { pending_out: !before.subscribed_to, ..before }),
             Unsubscribe => (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before }),
             Subscribed if before.pending_in => (Yes, StateFlags { subscribed_from: true, pending_in: false, ..before }),
-            Unsubscribed if before.pending_in || before.subscribed_from => (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before }),
+            Unsubscribed if before.pending_in || before.subscribed_from => {
+                (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before })
+            }
             Subscribed | Unsubscribed => (No, before),
         }
     }
@@ -273,9 +275,13 @@ mod tests {
         match request {
             Subscribe if before.subscribed_from || before.pending_in => (No, before),
             Subscribe => (Yes, StateFlags { pending_in: true, ..before }),
-            Unsubscribe if before.subscribed_from || before.pending_in => (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before }),
+            Unsubscribe if before.subscribed_from || before.pending_in => {
+                (Yes, StateFlags { subscribed_from: false, pending_in: false, ..before })
+            }
             Subscribed if before.pending_out => (Yes, StateFlags { subscribed_to: true, pending_out: false, ..before }),
-            Unsubscribed if before.pending_out || before.subscribed_to => (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before }),
+            Unsubscribed if before.pending_out || before.subscribed_to => {
+                (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before })
+            }
             Unsubscribe | Subscribed | Unsubscribed => (No, before),
         }
     }
@@ -285,9 +291,17 @@ mod tests {
         for state in STATES {
             for request in [Subscribe, Unsubscribe, Subscribed, Unsubscribed] {
                 let (forward, next) = state.outbound(request);
-                assert_eq!((forward, flags_of(next)), expected_outbound(flags_of(state), request), "§A.2 {state:?} {request:?}");
+                assert_eq!(
+                    (forward, flags_of(next)),
+                    expected_outbound(flags_of(state), request),
+                    "§A.2 {state:?} {request:?}"
+                );
                 let (forward, next) = state.inbound(request);
-                assert_eq!((forward, flags_of(next)), expected_inbound(flags_of(state), request), "§A.3 {state:?} {request:?}");
+                assert_eq!(
+                    (forward, flags_of(next)),
+                    expected_inbound(flags_of(state), request),
+                    "§A.3 {state:?} {request:?}"
+                );
             }
         }
     }

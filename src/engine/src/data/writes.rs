@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType};
 
+use super::dedup::{DedupHashes, KeyHash};
 use super::entity::Outgoing;
 use super::host::is_of_party;
-use super::message_store::{StoredId, MessageStoreState};
-use super::dedup::{DedupHashes, KeyHash};
+use super::message_store::{MessageStoreState, StoredId};
 use super::time::Timestamp;
 
 /// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
@@ -26,7 +26,7 @@ pub const FLUSH_PAGE_MAX: u32 = 32;
 
 /// The number of newest entries whose deduplication keys a leader loads first.
 pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
-/// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::recent).
+/// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
 /// The continuation of a write, which comes back through [`Engine::write_completed`](crate::Engine::write_completed).
@@ -141,7 +141,9 @@ struct PendingWrite {
 
 impl PendingWrite {
     fn is_live_inbound(&self) -> bool {
-        self.offline_state == OfflineState::NotOffline && self.id > StoredId(0) && matches!(self.from, Some((_, MessageDirection::In)))
+        self.offline_state == OfflineState::NotOffline
+            && self.id > StoredId(0)
+            && matches!(self.from, Some((_, MessageDirection::In)))
     }
 }
 
@@ -169,8 +171,12 @@ impl MessageStoreCache {
     }
 
     pub(crate) fn set_loaded(&mut self, state: &MessageStoreState) {
-        self.loaded =
-            Some(LoadedState { last_id: state.last, offline_count: state.waiting, has_had_offline: state.waiting > 0, flushed_pair: None });
+        self.loaded = Some(LoadedState {
+            last_id: state.last,
+            offline_count: state.waiting,
+            has_had_offline: state.waiting > 0,
+            flushed_pair: None,
+        });
     }
 
     /// Drops the cached state, because the account was created or removed.
@@ -227,18 +233,25 @@ impl MessageStoreCache {
 
     /// How many of the pending writes store an offline message from this account.
     pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
-        let senders = self.pending.iter().filter(|it| it.offline_state == OfflineState::Offline).filter_map(|it| it.from.as_ref());
+        let senders = self
+            .pending
+            .iter()
+            .filter(|it| it.offline_state == OfflineState::Offline)
+            .filter_map(|it| it.from.as_ref());
         senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
     }
 
     /// Whether this sender has a pending write in this direction, which its later stanzas must follow.
     pub(crate) fn has_pending_from(&self, from: &Jid, direction: MessageDirection) -> bool {
-        self.pending.iter().any(|it| it.from.as_ref().is_some_and(|(other, other_direction)| *other_direction == direction && other == from))
+        self.pending.iter().any(|it| {
+            it.from.as_ref().is_some_and(|(other, other_direction)| *other_direction == direction && other == from)
+        })
     }
 
     /// Whether this sender has a queued inbound stanza without an id, which may still get one.
     pub(crate) fn has_queued_without_id(&self, from: &Jid) -> bool {
-        let is_from_sender = |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
+        let is_from_sender =
+            |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
         self.pending.iter().any(|it| it.id == StoredId(0) && it.from.as_ref().is_some_and(is_from_sender))
     }
 
@@ -249,7 +262,9 @@ impl MessageStoreCache {
 
     /// Whether this sender has a pending offline message.
     pub(crate) fn has_pending_offline_from(&self, from: &Jid) -> bool {
-        self.pending.iter().any(|it| it.offline_state == OfflineState::Offline && it.from.as_ref().is_some_and(|(other, _)| other == from))
+        self.pending.iter().any(|it| {
+            it.offline_state == OfflineState::Offline && it.from.as_ref().is_some_and(|(other, _)| other == from)
+        })
     }
 
     /// The ids of the pending inbound entries that will be delivered live instead of stored offline.
@@ -283,7 +298,12 @@ impl MessageStoreCache {
     }
 
     /// Registers a pending write. Returns the number for [`MessageStoreCache::end_write`].
-    pub(crate) fn begin_write(&mut self, from: Option<(Jid, MessageDirection)>, id: StoredId, offline_state: OfflineState) -> u64 {
+    pub(crate) fn begin_write(
+        &mut self,
+        from: Option<(Jid, MessageDirection)>,
+        id: StoredId,
+        offline_state: OfflineState,
+    ) -> u64 {
         self.last_write_number += 1;
         self.pending.push_back(PendingWrite { number: self.last_write_number, from, id, offline_state });
         self.last_write_number
@@ -328,7 +348,9 @@ impl MessageStoreCache {
 
     /// Records that a flush has delivered these offline messages.
     pub(crate) fn mark_flushed(&mut self, ids: &[StoredId]) {
-        for entry in self.pending.iter_mut().filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id)) {
+        for entry in
+            self.pending.iter_mut().filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id))
+        {
             entry.offline_state = OfflineState::Flushed;
         }
         if let Some(loaded) = &mut self.loaded {
@@ -336,3 +358,7 @@ impl MessageStoreCache {
         }
     }
 }
+
+/// The former name of [`WriteContinuation`].
+#[deprecated(note = "renamed to `WriteContinuation`")]
+pub type Logged = WriteContinuation;

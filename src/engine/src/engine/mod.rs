@@ -285,7 +285,7 @@ impl Engine {
     }
 
     /// Resends stored messages to their target session, in order, because an earlier leader may not have delivered them. Messages that the
-    /// session already has are skipped ([`vesta_xmpp::Flags::AGAIN`]).
+    /// session already has are skipped ([`vesta_xmpp::Flags::MAYBE_DELIVERED`]).
     ///
     /// # Errors
     /// The store failed. Retry later.
@@ -330,7 +330,8 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
         let mut context = self.deployment.context(account, None, ports).ok_or(Denial::Removed)?;
-        access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device).await
+        access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device)
+            .await
     }
 
     /// Decides whether an authenticated stream may resume a session. This needs no account event, because a later revocation ends that

@@ -11,8 +11,8 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::Timestamp;
-use crate::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage, View};
 use crate::login::{Access, Generation};
+use crate::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View};
 use crate::roster::RosterItem;
 use crate::store::{
     ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Fence, Grant, ItemEntry, Store, StoreError,
@@ -99,7 +99,10 @@ impl MemoryStore {
     ///
     /// # Panics
     /// If called twice.
-    pub fn set_latency<F: Future<Output = ()> + Send + 'static>(&self, latency: impl Fn() -> F + Send + Sync + 'static) {
+    pub fn set_latency<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        latency: impl Fn() -> F + Send + Sync + 'static,
+    ) {
         assert!(self.latency.set(Box::new(move || Box::pin(latency()))).is_ok(), "the store's latency is already set");
     }
 
@@ -116,7 +119,8 @@ impl MemoryStore {
 
     /// Discards the matching held writes without reporting a result, as if their writer had died.
     pub fn discard_held_writes(&self, is_lost: impl Fn(Fence) -> bool) {
-        let (lost, held) = std::mem::take(&mut self.lock().held).into_iter().partition(|it: &HeldWrite| is_lost(it.fence));
+        let (lost, held) =
+            std::mem::take(&mut self.lock().held).into_iter().partition(|it: &HeldWrite| is_lost(it.fence));
         self.lock().held = held;
         // Drop them outside the lock, because dropping a callback may run the waiter's code.
         drop::<VecDeque<_>>(lost);
@@ -257,7 +261,9 @@ impl AccountRow {
                 self.items.insert((collection, position), (key, value));
             }
             Change::ItemsRemove { collection, positions } => {
-                self.items.retain(|(item_collection, position), _| *item_collection != collection || !positions.contains(position));
+                self.items.retain(|(item_collection, position), _| {
+                    *item_collection != collection || !positions.contains(position)
+                });
             }
         }
         Ok(())
@@ -428,8 +434,10 @@ impl Store for MemoryStore {
         let data = self.begin_call("accounts")?;
         let of_host = data.accounts.iter().filter(|(account, _)| account.domain() == host);
         let rest = of_host.filter(|(account, _)| after.is_none_or(|after| *account > after));
-        let record =
-            |(account, row): (&BareJid, &AccountRow)| AccountRecord { account: account.clone(), created_at: row.created_at };
+        let record = |(account, row): (&BareJid, &AccountRow)| AccountRecord {
+            account: account.clone(),
+            created_at: row.created_at,
+        };
         Ok(rest.take(limit as usize).map(record).collect())
     }
 
@@ -456,8 +464,11 @@ impl Store for MemoryStore {
         let found = row.find(query);
         let limit = query.limit as usize;
         let skipped = if query.backwards { found.len().saturating_sub(limit) } else { 0 };
-        let message =
-            |entry: &&MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza.clone() };
+        let message = |entry: &&MessageEntry| StoredMessage {
+            id: entry.id,
+            archived: entry.archived,
+            stanza: entry.stanza.clone(),
+        };
         Ok(found[skipped..].iter().take(limit).map(message).collect())
     }
 
@@ -496,7 +507,13 @@ impl Store for MemoryStore {
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        Ok(self.begin_call("data_keys")?.accounts.get(account).iter().flat_map(|row| row.values.keys().cloned()).collect())
+        Ok(self
+            .begin_call("data_keys")?
+            .accounts
+            .get(account)
+            .iter()
+            .flat_map(|row| row.values.keys().cloned())
+            .collect())
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -525,7 +542,10 @@ impl Store for MemoryStore {
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
         let data = self.begin_call("items")?;
         let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
-        let found = row.items.iter().filter(|((item_collection, position), _)| item_collection == collection && positions.contains(position));
+        let found = row
+            .items
+            .iter()
+            .filter(|((item_collection, position), _)| item_collection == collection && positions.contains(position));
         let mut items = Vec::new();
         for ((_, position), (key, value)) in found.rev().take(limit as usize) {
             items.push((ItemEntry { key: key.clone(), position: *position, bytes: value.len() as u64 }, value.clone()));
@@ -582,7 +602,13 @@ impl Store for MemoryStore {
         if data.is_holding_writes || !data.held.is_empty() {
             if data.bug == Some(Bug::Hasty) {
                 let ignore_outcome = Box::new(drop);
-                data.held.push_back(HeldWrite { fence, account: account.clone(), changes, done: ignore_outcome, outcome: None });
+                data.held.push_back(HeldWrite {
+                    fence,
+                    account: account.clone(),
+                    changes,
+                    done: ignore_outcome,
+                    outcome: None,
+                });
                 drop(data);
                 return done(Ok(()));
             }
@@ -609,6 +635,6 @@ impl Store for MemoryStore {
 
     async fn deployment_secret(&self, name: &str, initial_value: [u8; 32]) -> Result<Secret, StoreError> {
         let mut data = self.begin_call("deployment_secret")?;
-        Ok(data.secrets.entry(name.to_owned()).or_insert_with(|| Secret::new(fresh)).clone())
+        Ok(data.secrets.entry(name.to_owned()).or_insert_with(|| Secret::new(initial_value)).clone())
     }
 }

@@ -12,14 +12,14 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
 
 use super::memory::MemoryStore;
-use super::transcript::{matches, format_stanza, parse_stanza};
+use super::transcript::{format_stanza, matches, parse_stanza};
 use super::world_ports::{BoundSession, Event, FENCE, State, WorldPorts};
 use crate::archive_ids::ArchiveIds;
+use crate::dedup::DedupTable;
 use crate::engine::{AdminCommand, AdminError, Settings, Undelivered};
-use crate::message_store::{MessageEntry, StoredId, DedupHash};
+use crate::message_store::{DedupHash, MessageEntry, StoredId};
 use crate::module::Module;
 use crate::ports::ClockPorts;
-use crate::dedup::DedupTable;
 use crate::roster::{RosterItem, Subscription};
 use crate::store::{Change, Credentials, Store, StoreError};
 use crate::{Account, DomainKind, Engine, Host, Session, SessionKey};
@@ -295,8 +295,8 @@ impl World {
 
     fn answer_administrator(&self, account: &str, command: AdminCommand) -> Result<Option<Element>, AdminError> {
         let account = BareJid::parse(account).expect("the test's JID");
-        let outcome =
-            self.with_account(&account, |engine, account, ports| expect_ready(engine.administer(account, command, ports)));
+        let outcome = self
+            .with_account(&account, |engine, account, ports| expect_ready(engine.administer(account, command, ports)));
         self.run_until_idle();
         outcome
     }
@@ -340,8 +340,9 @@ impl World {
             let Some(event) = self.ports.state().events.pop_front() else {
                 let Some(account) = self.ports.state().next_flushable_account() else { return };
                 // The test world does not retry if the store is unavailable.
-                let _ =
-                    self.with_account(&account, |engine, account, ports| expect_ready(engine.flush_offline(account, ports)));
+                let _ = self.with_account(&account, |engine, account, ports| {
+                    expect_ready(engine.flush_offline(account, ports))
+                });
                 continue;
             };
             self.ports.state().ingress = None;
@@ -349,7 +350,9 @@ impl World {
                 Event::Inbound(stanza, ingress) => {
                     let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
                     self.ports.state().ingress = ingress;
-                    self.with_account(&to, |engine, account, ports| expect_ready(engine.inbound(account, stanza, ports)));
+                    self.with_account(&to, |engine, account, ports| {
+                        expect_ready(engine.inbound(account, stanza, ports))
+                    });
                 }
                 Event::WriteCompleted(account, continuation, ingress, outcome) => {
                     self.ports.state().ingress = ingress;
@@ -440,7 +443,11 @@ impl Actor<'_> {
             };
             match remaining.iter().position(|expected| matches(&stanza, expected)) {
                 Some(at) => drop(remaining.swap_remove(at)),
-                None => panic!("{name} received\n  {}\nexpected one of\n  {}", format_stanza(&stanza), remaining.join("\n  ")),
+                None => panic!(
+                    "{name} received\n  {}\nexpected one of\n  {}",
+                    format_stanza(&stanza),
+                    remaining.join("\n  ")
+                ),
             }
         }
     }

@@ -7,19 +7,20 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, DedupKey, StreamError};
+use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::memory::MemoryStore;
 use crate::archive_ids::ArchiveIds;
+use crate::dedup::{DedupTable, window_start};
 use crate::engine::{AdminCommand, AdminError};
 use crate::hooks::Activity;
-use crate::message_store::{StoredId, DedupHash};
-use crate::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, OutcomeUnknown};
-use crate::dedup::{DedupTable, window_start};
+use crate::message_store::{DedupHash, StoredId};
+use crate::ports::{ClockPorts, OfflinePorts, OutcomeUnknown, RoutingPorts, SessionPorts, Sessions, StorePorts};
 use crate::service::RecordChange;
 use crate::store::{Change, Fence, Store, StoreError};
 use crate::{
-    Account, DeliveryClass, DomainKind, Engine, WriteContinuation, RouteTable, Session, SessionChange, SessionKey, Timestamp,
+    Account, DeliveryClass, DomainKind, Engine, RouteTable, Session, SessionChange, SessionKey, Timestamp,
+    WriteContinuation,
 };
 
 /// The fence of the world's only leader.
@@ -196,13 +197,14 @@ impl SessionPorts for WorldPorts {
             let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == *target) else { continue };
             assert_eq!(bound.session.jid.bare_str(), account.as_str(), "delivered to another account's session");
             let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
-            if stanza.account_stored_id() == 0 && stanza.logged > 0 {
-                let high_water_mark = bound.high_water_marks.entry(stanza.from_bare().expect("a room's address")).or_default();
-                if is_resent && stanza.logged <= *high_water_mark {
+            if stanza.account_stored_id() == 0 && stanza.stored_id() > 0 {
+                let high_water_mark =
+                    bound.high_water_marks.entry(stanza.from_bare().expect("a room's address")).or_default();
+                if is_resent && stanza.stored_id() <= *high_water_mark {
                     continue;
                 }
-                *high_water_mark = stanza.logged.max(*high_water_mark);
-            } else if is_resent && stanza.logged <= bound.stored_id_at_leader_change {
+                *high_water_mark = stanza.stored_id().max(*high_water_mark);
+            } else if is_resent && stanza.stored_id() <= bound.stored_id_at_leader_change {
                 continue;
             }
             bound.last_stored_id = bound.last_stored_id.max(stanza.account_stored_id());
@@ -308,7 +310,8 @@ impl OfflinePorts for WorldPorts {
 
     fn has_capacity(&self, recipients: &[SessionKey]) -> bool {
         let state = self.state();
-        !state.has_slow_clients || state.bound.iter().all(|it| !recipients.contains(&it.session.key) || it.inbox.is_empty())
+        !state.has_slow_clients
+            || state.bound.iter().all(|it| !recipients.contains(&it.session.key) || it.inbox.is_empty())
     }
 
     async fn have_taken(&self, _recipients: &[SessionKey], _recipients_by_message: &[Vec<SessionKey>]) -> bool {
@@ -329,7 +332,8 @@ impl StorePorts for WorldPorts {
     fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation) {
         let (state, owner) = (self.state.clone(), account.clone());
         let ingress = self.ingress();
-        let done = move |outcome| lock(&state).events.push_back(Event::WriteCompleted(owner, continuation, ingress, outcome));
+        let done =
+            move |outcome| lock(&state).events.push_back(Event::WriteCompleted(owner, continuation, ingress, outcome));
         self.store.submit(FENCE, account, changes, Box::new(done));
     }
 

@@ -64,12 +64,15 @@ impl Ldap {
         let field = |(path, attributes): (&str, &[String])| {
             (
                 path.to_owned(),
-                sanitize_vcard_field(attributes.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default()),
+                sanitize_vcard_field(
+                    attributes.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
+                ),
             )
         };
         let user = |account| {
-            let password_stamp =
-                sanitize_vcard_field(PASSWORD_STAMPS.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default());
+            let password_stamp = sanitize_vcard_field(
+                PASSWORD_STAMPS.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
+            );
             let identity = Identity {
                 password_stamp,
                 profile: self.config.vcard.fields().map(field).collect(),

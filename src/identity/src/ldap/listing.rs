@@ -157,7 +157,9 @@ impl Ldap {
     /// Active Directory returns a large group's members in ranges, as `member;range=0-1499` and so on until `member;range=N-*`.
     async fn ranged_members(&self, ldap: &mut ldap3::Ldap, entry: &SearchEntry) -> Result<Vec<String>, LdapError> {
         let (mut members, mut next) = (Vec::new(), None);
-        while let Some((end, more)) = member_range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX) {
+        while let Some((end, more)) =
+            member_range(next.as_ref().unwrap_or(entry)).filter(|_| members.len() < ENTRIES_MAX)
+        {
             members.extend_from_slice(more);
             if end == "*" || more.is_empty() {
                 break;

@@ -109,9 +109,13 @@ impl Pool {
         let (idle, request) = (&self.idle[purpose as usize], &request);
         let attempt = |connection: Connection| async move {
             let outcome = request(connection.ldap.clone()).await;
-            metrics::count_request("ldap", if matches!(purpose, Purpose::Search) { "search" } else { "bind" }, outcome.is_ok());
-            let value =
-                outcome.map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe_error(&error)))?;
+            metrics::count_request(
+                "ldap",
+                if matches!(purpose, Purpose::Search) { "search" } else { "bind" },
+                outcome.is_ok(),
+            );
+            let value = outcome
+                .map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe_error(&error)))?;
             idle.lock().push(connection);
             Ok::<_, String>(value)
         };

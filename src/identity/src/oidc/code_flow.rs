@@ -26,7 +26,8 @@ impl Oidc {
     /// # Errors
     /// The provider is unavailable.
     pub async fn authorization_url(&self, redirect_uri: &str, secret: &str) -> Result<String, Failure> {
-        let endpoint = self.discover(|_| true).await?.metadata.authorization_endpoint.as_deref().and_then(parse_secure_url);
+        let endpoint =
+            self.discover(|_| true).await?.metadata.authorization_endpoint.as_deref().and_then(parse_secure_url);
         let mut url = endpoint
             .ok_or_else(|| Failure::Unavailable("the provider has no authorization endpoint with HTTPS".into()))?;
         url.query_pairs_mut().extend_pairs([

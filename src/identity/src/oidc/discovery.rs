@@ -95,7 +95,10 @@ impl Oidc {
     }
 
     /// Returns the cached metadata and keys. Reloads them if they have expired or `is_sufficient` returns false.
-    pub(super) async fn discover(&self, is_sufficient: impl Fn(&ProviderInfo) -> bool) -> Result<Arc<ProviderInfo>, Failure> {
+    pub(super) async fn discover(
+        &self,
+        is_sufficient: impl Fn(&ProviderInfo) -> bool,
+    ) -> Result<Arc<ProviderInfo>, Failure> {
         let (requested_at, cached) = (Instant::now(), self.cache.lock().current.clone());
         if let Some(cached) = cached.filter(|it| it.loaded_at.elapsed() < CACHE_TTL && is_sufficient(it)) {
             return Ok(cached);
@@ -104,7 +107,8 @@ impl Oidc {
         let mut cache = self.cache.lock().clone();
         // If another task finished a load while this one waited for the permit, reuse its result.
         if cache.last_attempt.as_ref().is_none_or(|(at, _)| *at < requested_at) {
-            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + LOAD_INTERVAL)).await;
+            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + LOAD_INTERVAL))
+                .await;
             let error =
                 self.load().await.map(|loaded| cache.current = Some(Arc::new(loaded))).err().map(|it| it.to_string());
             if let Some(cause) =
@@ -116,7 +120,8 @@ impl Oidc {
             *self.cache.lock() = cache.clone();
         }
         let error = cache.last_attempt.and_then(|(_, error)| error);
-        let usable = cache.current.filter(|it| error.is_none() || (it.loaded_at.elapsed() < STALE_AGE_MAX && is_sufficient(it)));
+        let usable =
+            cache.current.filter(|it| error.is_none() || (it.loaded_at.elapsed() < STALE_AGE_MAX && is_sufficient(it)));
         usable.ok_or_else(|| Failure::Unavailable(error.unwrap_or_default()))
     }
 }

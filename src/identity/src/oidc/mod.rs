@@ -136,8 +136,9 @@ impl Oidc {
             return Err(refused("the provider has not verified the email address"));
         }
         let domain = config.username_domain.as_ref().unwrap_or(&self.host);
-        let local =
-            name.rsplit_once('@').map_or(Some(name), |(local, name_domain)| name_domain.eq_ignore_ascii_case(domain).then_some(local));
+        let local = name
+            .rsplit_once('@')
+            .map_or(Some(name), |(local, name_domain)| name_domain.eq_ignore_ascii_case(domain).then_some(local));
         let account = local.and_then(|local| account_from_username(local, &self.host));
         let account = account.ok_or_else(|| refused(format!("{name:?} is not a user name at {domain}")))?;
         let is_member = |groups: &[String]| {
@@ -150,7 +151,8 @@ impl Oidc {
             .iter()
             .filter_map(|(path, name)| Some((path.to_string(), sanitize_vcard_field(claims[name].as_str()?))))
             .collect();
-        let subject = sanitize_vcard_field(claims["sub"].as_str().ok_or_else(|| refused("the token names no subject"))?);
+        let subject =
+            sanitize_vcard_field(claims["sub"].as_str().ok_or_else(|| refused("the token names no subject"))?);
         let role = config.roles.by_rank().into_iter().find(|(_, groups)| is_member(groups)).map(|(role, _)| role);
         Ok(User { identity: Identity { subject, profile, ..Identity::new(NAME, account) }, role })
     }

@@ -7,7 +7,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
-use super::{Failure, Oidc, refused, claim_strings};
+use super::{Failure, Oidc, claim_strings, refused};
 
 /// The tolerated difference between clocks.
 const LEEWAY_SECONDS: u64 = 10;
@@ -53,7 +53,8 @@ impl Oidc {
         validation.set_audience(audiences);
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
         (validation.leeway, validation.validate_nbf) = (LEEWAY_SECONDS, true);
-        let keys = discovered.keys.iter().filter(|key| matches_kid(key)).filter_map(|key| DecodingKey::from_jwk(key).ok());
+        let keys =
+            discovered.keys.iter().filter(|key| matches_kid(key)).filter_map(|key| DecodingKey::from_jwk(key).ok());
         for key in
             keys.filter(|key| key.family() != AlgorithmFamily::Hmac && key.family().algorithms().contains(&header.alg))
         {

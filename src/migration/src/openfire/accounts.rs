@@ -38,14 +38,23 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     })?;
     import.for_each_row("ofprivacylist", "privacy lists", &["username", "name"], |context, row| {
         let account = context.row_account(row)?;
-        Ok(context.importer.add_privacy_list(&account, &xml::parse_payload(row.text("list"))?, row.flag("isdefault"))?)
+        Ok(context.importer.add_privacy_list(
+            &account,
+            &xml::parse_payload(row.text("list"))?,
+            row.flag("isdefault"),
+        )?)
     })?;
     import_properties(import)?;
     import_administrators(&mut import.context)
 }
 
 /// Returns whether the account is imported. Like Openfire, it prefers the encrypted password, then the plain one, then the SCRAM keys.
-fn import_user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, cipher: Option<&Blowfish>) -> RowResult<bool> {
+fn import_user(
+    context: &mut Context<'_>,
+    account: &BareJid,
+    row: &Row<'_>,
+    cipher: Option<&Blowfish>,
+) -> RowResult<bool> {
     let keys = row.get("storedkey").map(|stored| {
         xep0227::parse_verifier(Hash::Sha1, row.text("iterations"), [row.text("salt"), stored, row.text("serverkey")])
     });
@@ -85,7 +94,9 @@ fn import_user(context: &mut Context<'_>, account: &BareJid, row: &Row<'_>, ciph
     }
     match (password, keys) {
         (Some(password), _) => importer.add_password(account, password)?,
-        (None, Some(keys)) => importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, keys)].into() })?,
+        (None, Some(keys)) => {
+            importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, keys)].into() })?
+        }
         (None, None) => importer.report.changed(
             "accounts",
             account,
@@ -127,7 +138,8 @@ fn import_rosters(import: &mut Import<'_>) -> Result<()> {
     groups.sort_unstable();
     let names: HashMap<u32, String> = numbers.into_iter().map(|(name, number)| (number, name)).collect();
     import.for_each_row("ofroster", "contacts", &["username", "jid"], |context, row| {
-        let (account, id, mut item_groups) = (context.row_account(row)?, row.number("rosterid").unwrap_or(-1), Vec::new());
+        let (account, id, mut item_groups) =
+            (context.row_account(row)?, row.number("rosterid").unwrap_or(-1), Vec::new());
         for (_, _, number) in
             groups[groups.partition_point(|group| group.0 < id)..].iter().take_while(|group| group.0 == id)
         {
@@ -214,7 +226,8 @@ fn import_properties(import: &mut Import<'_>) -> Result<()> {
         }
         Ok(())
     })?;
-    all.iter().try_for_each(|(account, properties)| import.context.importer.add_row(account, properties_row(properties)))
+    all.iter()
+        .try_for_each(|(account, properties)| import.context.importer.add_row(account, properties_row(properties)))
 }
 
 fn import_administrators(context: &mut Context<'_>) -> Result<()> {

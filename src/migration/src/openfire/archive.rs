@@ -38,10 +38,15 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
     let services = Vec::from_iter(services.iter().map(|subdomain| format!("{subdomain}.{}", import.context.domain)));
     let rooms: HashMap<&str, &Room> = rooms.values().map(|room| (room.stored.jid.as_str(), room)).collect();
     import.for_each_row("ofmessagearchive", "archived messages", &["messageid", "fromjid"], |context, row| {
-        let (from, to, at) =
-            (xml::parse_jid(row.text("fromjid"))?.to_bare(), xml::parse_jid(row.text("tojid"))?.to_bare(), row.time("sentdate")?);
+        let (from, to, at) = (
+            xml::parse_jid(row.text("fromjid"))?.to_bare(),
+            xml::parse_jid(row.text("tojid"))?.to_bare(),
+            row.time("sentdate")?,
+        );
         let id = context.importer.message_id(MessageList::Archive, at, message_number(row))?;
-        let message = row.get("stanza").map_or_else(|| groupchat_message([("body", row.clean_text("body"))]), xml::parse_stanza)?;
+        let message = row
+            .get("stanza")
+            .map_or_else(|| groupchat_message([("body", row.clean_text("body"))]), xml::parse_stanza)?;
         let kind = if row.get("stanza").is_some() { message.kind } else { StanzaType::Message(MessageType::Chat) };
         let occupant = || with_optional_resource(&to, row.get("tojidresource"));
         if let Some(recipient) = row.get("ispmforjid") {
@@ -49,7 +54,8 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
             // Only the stanza contains the recipient's nickname.
             let addressed =
                 message.to.clone().filter(|it| it.bare_str() == to.as_str()).unwrap_or_else(|| to.clone().into());
-            let sent = message.clone().with_from(with_optional_resource(&from, row.get("fromjidresource"))).with_to(addressed);
+            let sent =
+                message.clone().with_from(with_optional_resource(&from, row.get("fromjidresource"))).with_to(addressed);
             return import_direct_message(
                 context,
                 id,
@@ -90,7 +96,9 @@ fn import_direct_message(context: &mut Context<'_>, id: StoredId, copies: [(&Bar
     let mut is_imported = false;
     for (owner, message) in copies {
         if context.ensure_importing(owner).is_ok() {
-            context.importer.add_changes(owner, [Change::Log(message_entry(owner, id, message, None, MessageList::Archive)?)])?;
+            context
+                .importer
+                .add_changes(owner, [Change::Log(message_entry(owner, id, message, None, MessageList::Archive)?)])?;
             is_imported = true;
         }
     }
@@ -114,7 +122,11 @@ fn import_room_message(
         element.take_child(ADDRESSES, "addresses");
         message = xml::to_client_stanza(&element)?;
     }
-    let from = message.from.clone().filter(|from| from.bare_str() == jid.as_str()).unwrap_or_else(|| with_optional_resource(jid, nick));
+    let from = message
+        .from
+        .clone()
+        .filter(|from| from.bare_str() == jid.as_str())
+        .unwrap_or_else(|| with_optional_resource(jid, nick));
     let message = room.stored.message(message, from.clone(), sender).ok_or("invalid XML")?;
     let entry = message_entry(jid, id, message, Some(from), MessageList::RoomHistory)?;
     context.importer.report.imported("room messages", 1);

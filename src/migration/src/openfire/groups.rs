@@ -50,7 +50,8 @@ fn save_group(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()
         group.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
     };
     let (local, others): (Vec<_>, Vec<_>) = group.members.iter().partition(|member| {
-        member.domain() == context.domain && (context.ensure_importing(member).is_ok() || context.importer.is_known(member))
+        member.domain() == context.domain
+            && (context.ensure_importing(member).is_ok() || context.importer.is_known(member))
     });
     let members = Vec::from_iter(
         local.into_iter().map(|member| (member.clone(), context.names.get(member).cloned().unwrap_or_default())),

@@ -8,7 +8,7 @@ use futures_util::{Stream, TryStreamExt};
 use sqlx::{AssertSqlSafe, Column, Connection as _, Executor, MySqlConnection, PgConnection};
 use tokio::runtime::Handle;
 
-use super::tables::{RowCallback, Row, Tables};
+use super::tables::{Row, RowCallback, Tables};
 use crate::{Error, Result};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -85,7 +85,11 @@ impl Drop for LiveDatabase {
     }
 }
 
-fn read_rows<R>(runtime: &Handle, mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin, each: &mut RowCallback<'_>) -> Result<()>
+fn read_rows<R>(
+    runtime: &Handle,
+    mut rows: impl Stream<Item = sqlx::Result<R>> + Unpin,
+    each: &mut RowCallback<'_>,
+) -> Result<()>
 where
     R: sqlx::Row,
     usize: sqlx::ColumnIndex<R>,

@@ -10,7 +10,7 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::tables::Row;
-use super::{Context, RowError, Import};
+use super::{Context, Import, RowError};
 use crate::{Result, xml};
 
 const PUBSUB_SERVICE_ID: &str = "pubsub";
@@ -94,8 +94,10 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
             if !nodes.get(&owner_key).is_some_and(|nodes| nodes.iter().any(|node| *node.name == *row.text("nodeid"))) {
                 return Err("their node is not imported".into());
             }
-            let (id, payload) =
-                (row.clean_text("id").ok_or("the id is empty")?, row.get("payload").map(xml::parse_payload).transpose()?);
+            let (id, payload) = (
+                row.clean_text("id").ok_or("the id is empty")?,
+                row.get("payload").map(xml::parse_payload).transpose()?,
+            );
             let item = Item {
                 id,
                 payload,
@@ -108,7 +110,9 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     )?;
     let context = &mut import.context;
     save_nodes(context, &owner_key, nodes.remove(&owner_key).unwrap_or_default(), items, &mut private)?;
-    nodes.into_iter().try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
+    nodes
+        .into_iter()
+        .try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
     private.into_iter().try_for_each(|(account, elements)| save_private(context, &account, elements).map(drop))
 }
 
@@ -168,9 +172,9 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
             };
             let relations = node.members.get_or_insert_default();
             match table {
-                "ofpubsubaffiliation" => {
-                    relations.affiliations.push((xml::parse_jid(row.text("jid"))?.to_bare(), row.text("affiliation").into()))
-                }
+                "ofpubsubaffiliation" => relations
+                    .affiliations
+                    .push((xml::parse_jid(row.text("jid"))?.to_bare(), row.text("affiliation").into())),
                 "ofpubsubsubscription" => {
                     relations.subscriptions.push((xml::parse_jid(row.text("jid"))?, row.text("state") == "pending"))
                 }
@@ -209,8 +213,11 @@ fn save_nodes(
     private: &mut HashMap<BareJid, Vec<Element>>,
 ) -> Result<()> {
     let subdomain = context.importer.ensure_host(&context.domain).pubsub;
-    let owner =
-        if owner_key.service == PUBSUB_SERVICE_ID { format!("{subdomain}.{}", context.domain) } else { owner_key.service.clone() };
+    let owner = if owner_key.service == PUBSUB_SERVICE_ID {
+        format!("{subdomain}.{}", context.domain)
+    } else {
+        owner_key.service.clone()
+    };
     let Some(owner) = BareJid::parse(&owner).ok().filter(|_| !nodes.is_empty()) else { return Ok(()) };
     items.sort_by(|(_, one), (_, other)| (one.published, &one.id).cmp(&(other.published, &other.id)));
     let mut convert = |node: Node| {
@@ -222,8 +229,9 @@ fn save_nodes(
         return nodes.into_iter().try_for_each(|node| save_service_node(context, &owner, node));
     }
     // Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar.
-    for node in
-        nodes.iter_mut().filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.accounts_with_photo.contains(&owner))
+    for node in nodes
+        .iter_mut()
+        .filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.accounts_with_photo.contains(&owner))
     {
         node.options.fields.push(Field::new("pubsub#access_model", ["open"]));
     }
@@ -239,7 +247,9 @@ fn save_nodes(
 fn save_private(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
     context.importer.report.imported("private XML elements", elements.len());
     let query = Element::new(ns::PRIVATE, "query").with_children(elements);
-    context.importer.add_changes(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
+    context
+        .importer
+        .add_changes(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
     Ok(query)
 }
 

@@ -118,7 +118,12 @@ fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowRes
         importer.report.skipped("room subjects", &jid, reason);
         None
     });
-    Ok(Some(Room { stored, subject: subject.map(|message| (message, modified)), subject_author: None, history_range: None }))
+    Ok(Some(Room {
+        stored,
+        subject: subject.map(|message| (message, modified)),
+        subject_author: None,
+        history_range: None,
+    }))
 }
 
 /// A room message with these children.

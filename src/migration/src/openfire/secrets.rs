@@ -57,7 +57,8 @@ impl SecurityConfig {
                 .ok_or_else(|| input_error(path, "encrypt/blowfish/salt is missing or not base64"))
         };
         let key = |key: String| {
-            decrypt_aes(&key, &BUILT_IN_KEY, BUILT_IN_IV).ok_or_else(|| input_error(path, "encrypt/key/current is invalid"))
+            decrypt_aes(&key, &BUILT_IN_KEY, BUILT_IN_IV)
+                .ok_or_else(|| input_error(path, "encrypt/key/current is invalid"))
         };
         Ok(Self {
             uses_aes: text(&["encrypt", "algorithm"]).is_some_and(|name| name.eq_ignore_ascii_case("AES")),

@@ -60,7 +60,8 @@ pub(super) fn build_configuration(import: &mut Import<'_>, room_services: &[Stri
     let (mut config, context) = (Configuration::default(), &import.context);
     config.notes.push("Certificates are not imported: set `certificate` and `key` of the host, or use [acme].".into());
     config.set("hosts", vec![Table::from_iter([("domain".into(), context.domain.as_str().into())])]);
-    config.set("clients.starttls", context.listen_addresses("xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222));
+    config
+        .set("clients.starttls", context.listen_addresses("xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222));
     config.set("clients.direct_tls", context.listen_addresses("xmpp.socket.ssl.active", "xmpp.socket.ssl.port", 5223));
     config.set("clients.require_tls", context.property("xmpp.client.tls.policy") == Some("required"));
     config.set("web.https", context.listen_addresses("httpbind.enabled", "httpbind.port.secure", 7443));
@@ -109,7 +110,8 @@ pub(super) fn build_configuration(import: &mut Import<'_>, room_services: &[Stri
 }
 
 fn configure_ldap(config: &mut Configuration, context: &Context<'_>) {
-    let (uses_tls, port) = (context.is_enabled("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
+    let (uses_tls, port) =
+        (context.is_enabled("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
     let hosts = context.property("ldap.host").unwrap_or_default().split([',', ' ']).filter(|host| !host.is_empty());
     config.set("authentication.providers", vec!["ldap"]);
     let mut set = |key: &str, value: Value| config.set(&format!("authentication.ldap.{key}"), value);

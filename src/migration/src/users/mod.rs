@@ -76,8 +76,10 @@ fn parse_user(row: &Row, default_domain: &str) -> std::result::Result<User, Stri
     let account = account.map_err(|error| format!("invalid address: {error}"))?;
     let parts =
         Vec::from_iter([Column::GivenName, Column::FamilyName].into_iter().filter_map(|column| row.get(column)));
-    let name =
-        row.get(Column::Name).map(xml::sanitize).or_else(|| (!parts.is_empty()).then(|| xml::sanitize(&parts.join(" "))));
+    let name = row
+        .get(Column::Name)
+        .map(xml::sanitize)
+        .or_else(|| (!parts.is_empty()).then(|| xml::sanitize(&parts.join(" "))));
     let password = row.get(Column::Password).ok_or("the password is empty")?.to_owned();
     Ok(User {
         subject: format!("line {}: {account}", row.line),

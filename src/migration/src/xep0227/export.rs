@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use tokio::runtime::Handle;
-use vesta_engine::message_store::{StoredQuery, StoredMessage, View};
+use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::service::UNTIL_EMPTY;
 use vesta_engine::store::AccountRecord;
@@ -16,7 +16,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
-use super::{ARCHIVE, NS_VESTA, NS_PIE, PRIVACY, credentials, nodes};
+use super::{ARCHIVE, NS_PIE, NS_VESTA, PRIVACY, credentials, nodes};
 use crate::{Error, Host, Result, xml};
 
 const PAGE_SIZE: u32 = 500;
@@ -104,7 +104,9 @@ impl Exporter<'_> {
     /// Writes a host's accounts, and calls `done` after each.
     pub fn write_host(&self, out: &mut dyn Write, domain: &str, done: &dyn Fn()) -> Result<()> {
         let host = Element::new(NS_PIE, "host").with("jid", domain);
-        write_enclosed(out, host, NS_PIE, |out| self.for_each_account(domain, |record| self.write_user(out, &record.account).map(|()| done())))
+        write_enclosed(out, host, NS_PIE, |out| {
+            self.for_each_account(domain, |record| self.write_user(out, &record.account).map(|()| done()))
+        })
     }
 
     /// Writes a host's persistent rooms, groups and pubsub nodes.
@@ -115,7 +117,9 @@ impl Exporter<'_> {
         write_enclosed(out, Element::new(NS_VESTA, "services").with("jid", domain), NS_PIE, |out| {
             services.into_iter().try_for_each(|(kind, subdomain)| {
                 let head = Element::new(NS_VESTA, "entity").with("kind", kind).with("service", subdomain);
-                self.for_each_account(&format!("{subdomain}.{domain}"), |record| self.write_entity(out, head.clone(), record))
+                self.for_each_account(&format!("{subdomain}.{domain}"), |record| {
+                    self.write_entity(out, head.clone(), record)
+                })
             })
         })
     }
@@ -137,19 +141,24 @@ impl Exporter<'_> {
         if data.iter().any(|(key, _)| key == UNTIL_EMPTY) {
             return Ok(());
         }
-        write_enclosed(out, head.with_optional("name", account.local()).with("created", created_at.0.to_string()), NS_VESTA, |out| {
-            for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
-                write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
-            }
-            self.properties(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
-            for StoredItem { collection, key, position, value } in
-                self.runtime.block_on(self.store.all_items(account))?
-            {
-                let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
-                write_line(out, &with_value(item.with("position", position.to_string()), &value), NS_VESTA)?;
-            }
-            self.write_messages(out, account, View::Archived, NS_VESTA)
-        })
+        write_enclosed(
+            out,
+            head.with_optional("name", account.local()).with("created", created_at.0.to_string()),
+            NS_VESTA,
+            |out| {
+                for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
+                    write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
+                }
+                self.properties(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
+                for StoredItem { collection, key, position, value } in
+                    self.runtime.block_on(self.store.all_items(account))?
+                {
+                    let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
+                    write_line(out, &with_value(item.with("position", position.to_string()), &value), NS_VESTA)?;
+                }
+                self.write_messages(out, account, View::Archived, NS_VESTA)
+            },
+        )
     }
 
     fn write_user(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
@@ -169,7 +178,9 @@ impl Exporter<'_> {
             match key.as_str() {
                 stored::VCARD | stored::PRIVATE => elements.push(parse(account, &value)?),
                 stored::BLOCK_LIST => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
-                DEVICES_KEY if self.dialect == Dialect::Personal => elements.push(without_tokens(&parse(account, &value)?)),
+                DEVICES_KEY if self.dialect == Dialect::Personal => {
+                    elements.push(without_tokens(&parse(account, &value)?))
+                }
                 DEVICES_KEY | UNFINISHED_IMPORT_KEY => {}
                 key if key.split(':').next() == Some("pubsub") => {}
                 key => elements.push(with_value(Element::new(NS_VESTA, "value").with("key", key), &value)),
@@ -179,7 +190,9 @@ impl Exporter<'_> {
         elements.extend((!personal.is_empty()).then(|| nodes::write(personal)).into_iter().flatten());
         write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
             elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
-            [View::Waiting, View::Archived].into_iter().try_for_each(|view| self.write_messages(out, account, view, NS_PIE))
+            [View::Waiting, View::Archived]
+                .into_iter()
+                .try_for_each(|view| self.write_messages(out, account, view, NS_PIE))
         })
     }
 
@@ -232,7 +245,11 @@ impl Exporter<'_> {
                 for message in &page {
                     write_line(
                         out,
-                        &if view == View::Waiting { offline_message(owner, message)? } else { Self::archive_result(owner, message)? },
+                        &if view == View::Waiting {
+                            offline_message(owner, message)?
+                        } else {
+                            Self::archive_result(owner, message)?
+                        },
                         "",
                     )?;
                 }
@@ -248,8 +265,8 @@ impl Exporter<'_> {
 
     /// A message as a result of XEP-0313.
     pub(crate) fn archive_result(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
-        let delay =
-            Element::new(ns::DELAY, "delay").with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
+        let delay = Element::new(ns::DELAY, "delay")
+            .with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());
         let forwarded =
             Element::new(ns::FORWARD, "forwarded").with_child(delay).with_child(parse(owner, &message.stanza)?);
         Ok(Element::new(ns::ARCHIVE, "result").with("id", message.id.to_string()).with_child(forwarded))

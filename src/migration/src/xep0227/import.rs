@@ -10,7 +10,7 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::reader::Reader;
 use super::user::{self, stored_value};
-use super::{ARCHIVE, NS_VESTA, NS_PIE};
+use super::{ARCHIVE, NS_PIE, NS_VESTA};
 use crate::importer::MessageList;
 use crate::{Importer, Result, input_error, xml};
 
@@ -65,9 +65,10 @@ impl Import<'_> {
             self.importer.progress.begin(self.total_bytes);
         }
         let mut reader = Reader::open(path)?;
-        let root = reader.next_child()?.filter(|root| [NS_PIE, OLD_PIE].contains(&root.namespace()) || self.include_depth > 0);
         let root =
-            root.ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
+            reader.next_child()?.filter(|root| [NS_PIE, OLD_PIE].contains(&root.namespace()) || self.include_depth > 0);
+        let root = root
+            .ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
         self.import_element(&mut reader, path, &root, host)?;
         reader.next_child()?.map_or(Ok(()), |_| Err(reader.error("there is more than one root element")))
     }
@@ -80,7 +81,13 @@ impl Import<'_> {
         Ok(())
     }
 
-    fn import_element(&mut self, reader: &mut Reader, path: &Path, import_element: &Element, host: Option<&BareJid>) -> Result<()> {
+    fn import_element(
+        &mut self,
+        reader: &mut Reader,
+        path: &Path,
+        import_element: &Element,
+        host: Option<&BareJid>,
+    ) -> Result<()> {
         let text = |name| import_element.attribute(name).unwrap_or_default();
         match (import_element.namespace(), import_element.name(), host) {
             (XINCLUDE, "include", _) => {

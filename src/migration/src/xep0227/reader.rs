@@ -79,7 +79,8 @@ impl Reader {
             }
             Ok(Event::Start(tag)) => {
                 copy.extend(["<", &tag, ">"]);
-                self.open_elements.push(OpenElement { start_tag: String::from(&*tag), name: tag.name().into_inner().into() });
+                self.open_elements
+                    .push(OpenElement { start_tag: String::from(&*tag), name: tag.name().into_inner().into() });
                 Ok(Some(1))
             }
             Ok(Event::End(tag)) => {
@@ -133,7 +134,8 @@ impl Reader {
 
     /// Reads the rest of the element that was just entered. The inner error concerns only this element.
     pub(super) fn read_element(&mut self) -> Result<std::result::Result<Element, String>> {
-        let (mut text, mut depth) = (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);
+        let (mut text, mut depth) =
+            (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);
         while depth > 0 {
             depth += self.read_event(&mut text)?.unwrap_or(-1);
         }

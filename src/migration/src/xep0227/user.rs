@@ -222,7 +222,12 @@ pub(super) fn stored_value(element: &Element) -> std::result::Result<Vec<u8>, Sk
 }
 
 /// Imports the children of `<offline-messages/>` or `<archive/>`.
-pub(super) fn import_messages(importer: &mut Importer, reader: &mut Reader, owner: &BareJid, list: MessageList) -> Result<()> {
+pub(super) fn import_messages(
+    importer: &mut Importer,
+    reader: &mut Reader,
+    owner: &BareJid,
+    list: MessageList,
+) -> Result<()> {
     let kind = match list {
         MessageList::Archive => "archived messages",
         MessageList::Offline => "offline messages",
@@ -231,7 +236,10 @@ pub(super) fn import_messages(importer: &mut Importer, reader: &mut Reader, owne
     let mut number = 0;
     while reader.next_child()?.is_some() {
         number += 1;
-        match reader.read_element()?.and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified)) {
+        match reader
+            .read_element()?
+            .and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified))
+        {
             Ok(entry) => {
                 importer.report.imported(kind, 1);
                 importer.add_changes(owner, [Change::Log(entry)])?;
@@ -266,15 +274,18 @@ fn parse_message(
             )
         }
     };
-    let stamp = delay_parent.children().filter(|it| it.is(ns::DELAY, "delay")).last().and_then(|it| it.attribute("stamp"));
+    let stamp =
+        delay_parent.children().filter(|it| it.is(ns::DELAY, "delay")).last().and_then(|it| it.attribute("stamp"));
     let parse = |stamp| {
         DateTime::parse(stamp).and_then(|time| u64::try_from(time.0).ok()).map(Timestamp).ok_or("its time is invalid")
     };
     let at = stamp.map_or(Ok(now), parse)?;
     let new_id = importer.message_id(list, at, number)?;
     // Vesta's own ids are kept, which also joins an offline message with its copy in the archive.
-    let own_id =
-        old_id.and_then(|id| u64::from_str_radix(id, 16).ok()).map(StoredId).filter(|id| id.arrival_time() == at && at.0 > 0);
+    let own_id = old_id
+        .and_then(|id| u64::from_str_radix(id, 16).ok())
+        .map(StoredId)
+        .filter(|id| id.arrival_time() == at && at.0 > 0);
     let mut stanza = xml::to_client_stanza(stanza)?;
     if list == MessageList::Offline {
         stanza.to.get_or_insert_with(|| owner.clone().into());

@@ -114,7 +114,12 @@ impl Group {
         self.change_members(call, Request::Add, Vec::from_iter(wanted - &existing)).await
     }
 
-    async fn change_members(&self, call: &Call, request: fn(BTreeSet<Jid>) -> Request, members: Vec<Jid>) -> Result<()> {
+    async fn change_members(
+        &self,
+        call: &Call,
+        request: fn(BTreeSet<Jid>) -> Request,
+        members: Vec<Jid>,
+    ) -> Result<()> {
         for batch in members.chunks(BATCH_SIZE) {
             self.send_request(call, request(batch.iter().cloned().collect())).await?;
         }
@@ -158,7 +163,9 @@ struct List {
 
 async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Listed>> {
     let list = call.send_iq(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
-    let matches_search = |it: &Listed| listing.matches_search(&it.name) || it.label.as_ref().is_some_and(|label| listing.matches_search(label));
+    let matches_search = |it: &Listed| {
+        listing.matches_search(&it.name) || it.label.as_ref().is_some_and(|label| listing.matches_search(label))
+    };
     listing.sort_and_page(list.children().map(Listed::read).filter(matches_search), |it| it.name.clone())
 }
 
@@ -166,7 +173,8 @@ async fn groups_of_user(call: Call, OneAccount { account }: OneAccount) -> Resul
     call.check_account(&account).await?;
     let (service, mut names) = (address(&call, account.domain(), None)?, Vec::new());
     for (group, _) in call.database().data_by_account(service.domain(), &member_key(&account), None, 1000).await? {
-        let header = call.database().data(&group, GROUP_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        let header =
+            call.database().data(&group, GROUP_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         names.extend(header.map(|header| Name { name: attribute_or_empty(&header, "name") }));
     }
     Ok(names.into_iter().collect())

@@ -23,7 +23,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
 use self::requests::{NAMESPACE, Request, member_list, members_of};
-use crate::entity::{address, hash_name, values_by_account, parse_stored_xml};
+use crate::entity::{address, hash_name, parse_stored_xml, values_by_account};
 use crate::refusal::respond;
 
 /// The subdomain of the groups' entities.
@@ -184,7 +184,9 @@ impl Groups {
         members: &BTreeSet<Jid>,
     ) -> IqAnswer {
         let version = new_version(context);
-        let old = parse_stored_xml(&context.store().data(&context.account.jid, GROUP_KEY).await?.ok_or(Condition::ItemNotFound)?)?;
+        let old = parse_stored_xml(
+            &context.store().data(&context.account.jid, GROUP_KEY).await?.ok_or(Condition::ItemNotFound)?,
+        )?;
         let (label, is_hidden) = match request {
             Request::Configure { label, is_hidden } => (label.as_deref(), *is_hidden),
             _ => (old.attribute("label"), old.attribute("hidden").is_some()),
@@ -346,7 +348,8 @@ impl Service for Groups {
             for (_, value) in values_by_account(context, context.account.jid.domain(), GROUP_KEY).await? {
                 let header = parse_stored_xml(&value)?;
                 list.push(
-                    header.attributes()
+                    header
+                        .attributes()
                         .fold(Element::new(NAMESPACE, "group"), |group, (_, name, value)| group.with(name, value)),
                 );
             }
@@ -356,7 +359,9 @@ impl Service for Groups {
         let request = Request::parse(&payload)?;
         match (&request, self.load(context, &context.account.jid).await?) {
             (Request::Create { name }, None) => self.create(context, name).await,
-            (Request::Create { .. }, Some(_)) => Err(stanza_error(Condition::Conflict, "the group exists already".into())),
+            (Request::Create { .. }, Some(_)) => {
+                Err(stanza_error(Condition::Conflict, "the group exists already".into()))
+            }
             (_, None) => Err(Condition::ItemNotFound.into()),
             (Request::Show, Some(group)) => Ok(Some(member_list("group", &group.members))),
             (Request::Add(members), Some(group)) => {
@@ -385,7 +390,7 @@ mod tests {
     use vesta_engine::testing::World;
 
     use super::*;
-    use crate::transcript::{assert_iq_response, assert_receives, send_iq, online_users, world};
+    use crate::transcript::{assert_iq_response, assert_receives, online_users, send_iq, world};
 
     const ROSTER: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
 

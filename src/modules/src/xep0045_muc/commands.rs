@@ -54,7 +54,8 @@ pub(super) async fn execute(
     payload: &Element,
 ) -> Result<Option<Element>, StanzaError> {
     let command = Command::parse(payload)?;
-    let known = command.node.strip_prefix(NODE_PREFIX).and_then(|name| COMMANDS.iter().find(|(known, _)| *known == name));
+    let known =
+        command.node.strip_prefix(NODE_PREFIX).and_then(|name| COMMANDS.iter().find(|(known, _)| *known == name));
     let (name, title) = known.ok_or(Condition::ItemNotFound)?;
     let answer = |status, form| Ok(Some(command.answer(status, form).to_element()));
     if command.action == Some(Action::Cancel) {

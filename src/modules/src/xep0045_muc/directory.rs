@@ -43,7 +43,8 @@ pub(crate) async fn channels(
 ) -> Result<Vec<Channel>, StoreError> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let page = context.store().data_by_account(context.account.jid.domain(), ROOM_KEY, after.as_ref(), PAGE_SIZE).await?;
+        let page =
+            context.store().data_by_account(context.account.jid.domain(), ROOM_KEY, after.as_ref(), PAGE_SIZE).await?;
         after = page.last().filter(|_| page.len() == PAGE_SIZE as usize).map(|(last, _)| last.clone());
         found.extend(
             page.into_iter()

@@ -20,7 +20,11 @@ const ROOMS_MAX: u32 = 200;
 const RESERVED_NICK: &str = "x-roomuser-item";
 
 /// Handles a stanza addressed to the service itself.
-pub(super) async fn handle_service_stanza(context: &mut Context<'_>, stanza: &Arc<Envelope>, by_administrator: bool) -> Outcome {
+pub(super) async fn handle_service_stanza(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    by_administrator: bool,
+) -> Outcome {
     let StanzaType::Iq(kind) = stanza.kind else {
         return Err(Condition::ServiceUnavailable.into());
     };
@@ -118,7 +122,12 @@ struct RoomPage {
 }
 
 /// Scans the next `limit` listings after `after`, and returns the rooms that still exist.
-async fn scan_page(context: &Context<'_>, key: &str, after: Option<&BareJid>, limit: u32) -> Result<RoomPage, StanzaError> {
+async fn scan_page(
+    context: &Context<'_>,
+    key: &str,
+    after: Option<&BareJid>,
+    limit: u32,
+) -> Result<RoomPage, StanzaError> {
     let found = context.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
     let generation = context.generation();
     let item = |(jid, value): &(BareJid, bytes::Bytes)| {
@@ -141,7 +150,12 @@ pub(super) async fn first_rooms(context: &Context<'_>) -> Result<(Vec<Item>, boo
 }
 
 /// Answers disco#info for a room (§6.4).
-pub(super) fn info(context: &Context<'_>, room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
+pub(super) fn info(
+    context: &Context<'_>,
+    room: &Room,
+    requester: &Jid,
+    payload: &Element,
+) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(RESERVED_NICK) {
         let nick = room.reserved_nick(requester).map(|nick| Identity::new("conference", "text").with_name(nick));
         let info = Info { node: Some(RESERVED_NICK.into()), identities: nick.into_iter().collect(), ..Info::default() };

@@ -78,7 +78,8 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
 
 /// Relays a response to the requester's session whose tag is in the id. Returns `None` if no session matches.
 fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
-    let (session, id) = requester.sessions().find_map(|session| Some((session, id.strip_prefix(&tagged_id(session, ""))?)))?;
+    let (session, id) =
+        requester.sessions().find_map(|session| Some((session, id.strip_prefix(&tagged_id(session, ""))?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
     Some(send_to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
 }
@@ -87,7 +88,8 @@ fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Enve
 fn relay_account_response(room: &Room, account: &Jid, nick: &str, stanza: &Envelope) -> Option<Effects> {
     let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
     let id = stanza.id.as_deref()?;
-    let (queried, id) = nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&tagged_id(&occupant.address, ""))?)))?;
+    let (queried, id) =
+        nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&tagged_id(&occupant.address, ""))?)))?;
     relay_response(queried, room.occupant_by_nick(nick)?, id, stanza)
 }
 

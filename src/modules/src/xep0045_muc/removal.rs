@@ -8,7 +8,7 @@ use vesta_engine::hooks::{AccountError, Context};
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
-use super::room::{is_ban, creator_key, affiliation_key};
+use super::room::{affiliation_key, creator_key, is_ban};
 
 /// The namespace of the request. Only [`Service::administer`](vesta_engine::service::Service::administer) accepts it.
 const NAMESPACE: &str = "urn:vesta:rooms:account-removed";

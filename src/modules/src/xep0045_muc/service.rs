@@ -18,8 +18,8 @@ use vesta_xmpp::{
 };
 
 use super::room::{
-    Effects, JoinRequest, HISTORY_MAX, Listing, Retraction, Room, RoomEnvironment, corrections, leave_confirmation, creator_key, not_in_room_presence,
-    owns_every_room, broadcast_payload,
+    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, corrections,
+    creator_key, leave_confirmation, not_in_room_presence, owns_every_room,
 };
 use super::{Creation, Rooms, discovery, relay, removal, requests};
 
@@ -121,12 +121,18 @@ impl Rooms {
             }
         };
         let handled = match (stanza.kind, nick) {
-            (StanzaType::Presence(kind), nick) => handle_presence(context, &mut room, from, kind, nick.as_deref(), stanza)
-                .map(|effects| with_request_id(effects, stanza)),
+            (StanzaType::Presence(kind), nick) => {
+                handle_presence(context, &mut room, from, kind, nick.as_deref(), stanza)
+                    .map(|effects| with_request_id(effects, stanza))
+            }
             (StanzaType::Message(MessageType::Error), _) => Ok(remove_if_unreachable(&mut room, from, stanza)),
-            (StanzaType::Message(MessageType::Groupchat), None) => return handle_groupchat(context, room, stanza).await,
+            (StanzaType::Message(MessageType::Groupchat), None) => {
+                return handle_groupchat(context, room, stanza).await;
+            }
             (StanzaType::Message(_), None) => room.handle_message(stanza, context.now()),
-            (StanzaType::Message(_), Some(nick)) => room.handle_private_message(stanza, &nick, context.now(), || context.stanza_key()),
+            (StanzaType::Message(_), Some(nick)) => {
+                room.handle_private_message(stanza, &nick, context.now(), || context.stanza_key())
+            }
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
@@ -417,20 +423,31 @@ async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Ar
 }
 
 /// Replaces an archived message with its tombstone. Returns `false` if there is no such message, or this retraction may not retract it.
-pub(super) async fn retract_from_archive(context: &Context<'_>, room: &mut Room, retraction: &Retraction) -> Result<bool, StanzaError> {
+pub(super) async fn retract_from_archive(
+    context: &Context<'_>,
+    room: &mut Room,
+    retraction: &Retraction,
+) -> Result<bool, StanzaError> {
     let query = StoredQuery { ids: Some(vec![retraction.message]), ..ARCHIVE_QUERY };
     let found = context.store().log_page(&room.jid, &query).await?;
     let Some(original) = found.first() else { return Ok(false) };
     let Some(tombstone) = room.replace_with_tombstone(retraction, original, context.now()) else { return Ok(false) };
     let later = StoredQuery { after: Some(original.id), limit: CORRECTIONS_SCAN_MAX, ..ARCHIVE_QUERY };
     let corrections = corrections(original, context.store().log_page(&room.jid, &later).await?);
-    let tombstones = corrections.iter().filter_map(|it| room.replace_with_tombstone(retraction, it, context.now())).chain([tombstone]);
+    let tombstones = corrections
+        .iter()
+        .filter_map(|it| room.replace_with_tombstone(retraction, it, context.now()))
+        .chain([tombstone]);
     context.write(tombstones.map(|it| Change::LogReplace { id: it.id, stanza: it.stanza }).collect()).await?;
     Ok(true)
 }
 
 /// Applies `effects` up to and including the sending of stanzas. Returns `false` if the shard has a new leader, which takes over the rest.
-async fn commit_and_send(context: &mut Context<'_>, request: &Arc<Envelope>, effects: Effects) -> Result<bool, StanzaError> {
+async fn commit_and_send(
+    context: &mut Context<'_>,
+    request: &Arc<Envelope>,
+    effects: Effects,
+) -> Result<bool, StanzaError> {
     if !effects.write.is_empty() {
         context.write(effects.write).await?;
     }
@@ -442,7 +459,12 @@ async fn commit_and_send(context: &mut Context<'_>, request: &Arc<Envelope>, eff
 }
 
 /// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
-async fn apply_effects(context: &mut Context<'_>, room: Room, request: &Arc<Envelope>, mut effects: Effects) -> Outcome {
+async fn apply_effects(
+    context: &mut Context<'_>,
+    room: Room,
+    request: &Arc<Envelope>,
+    mut effects: Effects,
+) -> Outcome {
     let (removals, ends) = (std::mem::take(&mut effects.remove_records), effects.ends);
     if !commit_and_send(context, request, effects).await? {
         return Ok(());
@@ -457,9 +479,9 @@ async fn apply_effects(context: &mut Context<'_>, room: Room, request: &Arc<Enve
     Ok(())
 }
 
-/// Sends `answer`, if any, to its `to` address.
-pub(super) fn send_answer(context: &mut Context<'_>, request: &Arc<Envelope>, send_answer: Option<Envelope>) {
-    if let Some(mut answer) = send_answer
+/// Sends the answer, if any, to its `to` address.
+pub(super) fn send_answer(context: &mut Context<'_>, request: &Arc<Envelope>, answer: Option<Envelope>) {
+    if let Some(mut answer) = answer
         && let Some(to) = answer.to.take()
     {
         context.send_in_order(request, vec![Outgoing::to(to, answer)]);

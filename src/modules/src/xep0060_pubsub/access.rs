@@ -58,7 +58,8 @@ use Affiliation::{Member, Outcast, Owner, PublishOnly, Publisher};
 /// A rule: the affiliations, models and condition that it matches, and its outcome. `None` matches anything.
 type Row<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
 
-const ANY_MODEL: &[AccessModel] = &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
+const ANY_MODEL: &[AccessModel] =
+    &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
 
 /// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
 /// owner's presence, is in an allowed roster group, or has an approved subscription.

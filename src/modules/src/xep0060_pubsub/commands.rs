@@ -135,7 +135,9 @@ async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
         rows.extend(nodes.into_iter().map(|it| Row { node: it.node.unwrap_or_default(), title: it.name }));
         position = rsm::Position::After(last);
     }
-    rows.retain(|it| listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title)));
+    rows.retain(|it| {
+        listing.matches_search(&it.node) || it.title.as_ref().is_some_and(|title| listing.matches_search(title))
+    });
     listing.sort_and_page(rows, |it| it.node.clone())
 }
 
@@ -229,8 +231,10 @@ struct Affiliate {
 
 async fn affiliations(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Affiliate>> {
     let list = of.ask(&call, false, "affiliations", None).await?;
-    let rows = grandchildren(&list)
-        .map(|it| Affiliate { member: attribute_or_empty(it, "jid"), affiliation: attribute_or_empty(it, "affiliation") });
+    let rows = grandchildren(&list).map(|it| Affiliate {
+        member: attribute_or_empty(it, "jid"),
+        affiliation: attribute_or_empty(it, "affiliation"),
+    });
     listing.select(rows, |it| it.member.clone())
 }
 
@@ -242,8 +246,10 @@ struct Subscription {
 
 async fn subscriptions(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Subscription>> {
     let list = of.ask(&call, false, "subscriptions", None).await?;
-    let rows = grandchildren(&list)
-        .map(|it| Subscription { subscriber: attribute_or_empty(it, "jid"), state: attribute_or_empty(it, "subscription") });
+    let rows = grandchildren(&list).map(|it| Subscription {
+        subscriber: attribute_or_empty(it, "jid"),
+        state: attribute_or_empty(it, "subscription"),
+    });
     listing.select(rows, |it| it.subscriber.clone())
 }
 

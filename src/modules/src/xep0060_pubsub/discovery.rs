@@ -27,7 +27,8 @@ pub(crate) const FEATURES: &[&str] = features!(
 );
 
 /// The options that a node's metadata shows.
-const METADATA_OPTIONS: [&str; 7] = ["title", "description", "type", "language", "access_model", "publish_model", "max_items"];
+const METADATA_OPTIONS: [&str; 7] =
+    ["title", "description", "type", "language", "access_model", "publish_model", "max_items"];
 
 pub(super) fn title(node: &Node) -> Option<String> {
     Some(node.options.get("title").to_owned()).filter(|title| !title.is_empty())

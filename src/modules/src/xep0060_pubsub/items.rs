@@ -16,7 +16,7 @@ use super::node::{Node, collection};
 use super::options::Preset;
 use super::quota::item_bytes;
 use super::transaction::{NAME_BYTES_MAX, Request, Transaction, submitted_form, wrap_in_pubsub};
-use crate::entity::{parse_boolean, hash_name, parse_stored_xml};
+use crate::entity::{hash_name, parse_boolean, parse_stored_xml};
 use crate::paging;
 use crate::refusal::Refusal;
 
@@ -74,7 +74,8 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, conditions) = (request.node()?, submitted_form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
+        let (name, conditions) =
+            (request.node()?, submitted_form(request.pubsub.child(ns::PUBSUB, "publish-options"))?);
         if self.node(name).is_err() {
             let options = self.initial_options(name, conditions.as_ref())?;
             self.add_node(context, name, request.from, options)?;
@@ -212,18 +213,22 @@ impl Transaction<'_> {
         let (bytes, count) = (item_bytes(name, &entry), index.len() as u64 + 1);
         index.push(entry);
         let node = self.node(name)?;
-        let (max_items, live) = (node.options.count("max_items", limits.items_max), unexpired_positions(node, context.now()));
+        let (max_items, live) =
+            (node.options.count("max_items", limits.items_max), unexpired_positions(node, context.now()));
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
         let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
-            && ((keeps_all && count > max_items) || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
+            && ((keeps_all && count > max_items)
+                || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
         self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
         self.changed_item_nodes.insert(name.to_owned());
         self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
         self.keep_newest(name, max_items.min(unexpired))?;
         if is_full {
-            return Err(error(Condition::Conflict, "node-full").with_text(format!("A node can hold {max_items} items.")));
+            return Err(
+                error(Condition::Conflict, "node-full").with_text(format!("A node can hold {max_items} items."))
+            );
         }
         self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_items(all))
     }
@@ -275,7 +280,8 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, rights, ids) = (request.node()?, self.check_write_access(context, request)?, requested_ids(request)?);
+        let (name, rights, ids) =
+            (request.node()?, self.check_write_access(context, request)?, requested_ids(request)?);
         let options = &self.node(name)?.options;
         if !options.is_on("persist_items") {
             return Err(unsupported("persistent-items"));
@@ -283,7 +289,8 @@ impl Transaction<'_> {
         if ids.is_empty() {
             return Err(error(Condition::BadRequest, "item-required"));
         }
-        let notifies = request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_on("notify_retract"));
+        let notifies =
+            request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_on("notify_retract"));
         for id in ids {
             self.check_ownership(context, request, rights, id).await?;
             if !request.is_repeated && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
@@ -354,7 +361,11 @@ impl Transaction<'_> {
     }
 
     /// The entries of the items that have not expired, oldest first.
-    pub(super) async fn unexpired_entries(&mut self, context: &Context<'_>, name: &str) -> Result<Vec<ItemEntry>, Refusal> {
+    pub(super) async fn unexpired_entries(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+    ) -> Result<Vec<ItemEntry>, Refusal> {
         let live = unexpired_positions(self.node(name)?, context.now());
         Ok(self
             .load_index(context, name)
@@ -382,7 +393,12 @@ impl Transaction<'_> {
     }
 
     /// A node's newest committed items, oldest first. A missing node has none.
-    pub(crate) async fn newest_items(&self, context: &Context<'_>, name: &str, count: u32) -> Result<Vec<Item>, StoreError> {
+    pub(crate) async fn newest_items(
+        &self,
+        context: &Context<'_>,
+        name: &str,
+        count: u32,
+    ) -> Result<Vec<Item>, StoreError> {
         match self.state.nodes.get(name) {
             Some(node) => read_items(context, name, unexpired_positions(node, context.now()), count).await,
             None => Ok(Vec::new()),

@@ -9,7 +9,7 @@ use super::access::{self, Access, Affiliation};
 use super::errors::bad_request;
 use super::node::Subscription;
 use super::transaction::{Request, Transaction, wrap_in_pubsub};
-use crate::entity::{parse_boolean, jid_attribute};
+use crate::entity::{jid_attribute, parse_boolean};
 use crate::refusal::Refusal;
 
 const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
@@ -155,7 +155,9 @@ impl Transaction<'_> {
         }
         let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
         for change in request.verb.children() {
-            let (jid, Some(wanted)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else { continue };
+            let (jid, Some(wanted)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else {
+                continue;
+            };
             let affiliation =
                 Affiliation::from_name(wanted).ok_or_else(|| bad_request("There is no such affiliation."))?;
             match (self.profile.is_personal, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {

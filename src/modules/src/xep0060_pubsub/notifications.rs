@@ -91,7 +91,8 @@ impl Transaction<'_> {
             subscriptions.filter(|it| it.delivers && it.is_active(now)).map(|it| it.jid.clone()).collect();
         // Under these models, only a change of affiliation can end access, and that ends the subscription too.
         let skips_access_check = matches!(node.options.model(), AccessModel::Open | AccessModel::Authorize);
-        let subscribers = if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
+        let subscribers =
+            if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let mut contacts = Vec::new();
         if self.profile.is_personal {
             contacts = context.contacts().await?.subscribers();
@@ -129,7 +130,12 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    async fn filter_by_access(&self, context: &mut Context<'_>, node: &Node, jids: Vec<Jid>) -> Result<Vec<Jid>, Refusal> {
+    async fn filter_by_access(
+        &self,
+        context: &mut Context<'_>,
+        node: &Node,
+        jids: Vec<Jid>,
+    ) -> Result<Vec<Jid>, Refusal> {
         let accesses = self.accesses(context, node, &jids).await?;
         Ok(jids
             .into_iter()
@@ -161,11 +167,17 @@ impl Transaction<'_> {
     }
 
     /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
-    pub(crate) async fn send_last_item_on_presence(&mut self, context: &mut Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
+    pub(crate) async fn send_last_item_on_presence(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        to: &Jid,
+    ) -> Result<(), Refusal> {
         let sends_on_presence =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
         let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
-        if sends_on_presence && bytes < LAST_ITEMS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
+        if sends_on_presence && bytes < LAST_ITEMS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted
+        {
             self.send_last_item(context, name, to).await?;
         }
         Ok(())

@@ -120,8 +120,11 @@ impl Options {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = field_definition(field) else { continue };
-            let fault =
-                if matches!(kind, Kind::Unsupported) { "can only be off at this server" } else { "has an invalid value" };
+            let fault = if matches!(kind, Kind::Unsupported) {
+                "can only be off at this server"
+            } else {
+                "has an invalid value"
+            };
             let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {fault}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),

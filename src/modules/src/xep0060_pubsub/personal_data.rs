@@ -35,7 +35,9 @@ async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
         let mut items = call.database().items_after(&after, head.len()).await?;
         for item in &items {
             let (Some(node), Ok(owner)) = (node_of(&item.collection), BareJid::parse(&item.owner)) else { continue };
-            if item.value_prefix != head && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str()) {
+            if item.value_prefix != head
+                && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str())
+            {
                 continue;
             }
             let retract = Element::new(ns::PUBSUB, "retract").with("node", node);

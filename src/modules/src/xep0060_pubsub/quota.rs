@@ -52,7 +52,9 @@ impl Transaction<'_> {
     pub(super) fn check_items(&self, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
         match bytes + self.node_bytes() > limit {
-            true => Err(quota_exceeded(format!("The items can have {limit} bytes in total, with their ids and their nodes."))),
+            true => Err(quota_exceeded(format!(
+                "The items can have {limit} bytes in total, with their ids and their nodes."
+            ))),
             false => Ok(()),
         }
     }

@@ -20,7 +20,7 @@ use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
 use super::subscriptions::memberships_result;
 use super::transaction::{Transaction, verb};
 use super::{Creation, Notification, Pubsub, node_address};
-use crate::entity::{hash_name, jid_attribute, values_by_account, parse_stored_xml};
+use crate::entity::{hash_name, jid_attribute, parse_stored_xml, values_by_account};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 
@@ -74,7 +74,9 @@ impl Service for Pubsub {
         let (from, mut notifications) = (Jid::from(context.account.jid.to_domain()), Vec::new());
         let payload = request.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let answer = if payload.is(INTERNAL_NAMESPACE, "forget") {
-            self.remove_account(context, &jid_attribute(&payload, "jid")?.to_bare(), &mut notifications).await.map(|()| None)
+            self.remove_account(context, &jid_attribute(&payload, "jid")?.to_bare(), &mut notifications)
+                .await
+                .map(|()| None)
         } else if payload.is(INTERNAL_NAMESPACE, "erase") {
             let mut nodes = Transaction::open(context, &self.profile).await?;
             nodes.erase_creator(&jid_attribute(&payload, "jid")?.to_bare());
@@ -97,7 +99,9 @@ impl Service for Pubsub {
         let account = &context.account.jid;
         for key in [member_key(account), creator_key(account)] {
             for (entity, _) in values_by_account(context, domain, &key).await? {
-                context.administer(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str())).await?;
+                context
+                    .administer(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str()))
+                    .await?;
             }
         }
         Ok(())
@@ -247,7 +251,8 @@ impl Pubsub {
             }
         }
         nodes.sort();
-        let (range, set) = paging::select_page(query, &nodes, |(name, title)| (name, paging::escaped_size(title.as_deref())))?;
+        let (range, set) =
+            paging::select_page(query, &nodes, |(name, title)| (name, paging::escaped_size(title.as_deref())))?;
         let items = nodes.drain(range).map(|(node, name)| Item {
             jid: context.account.jid.clone().into(),
             node: Some(node),
@@ -275,7 +280,8 @@ impl Pubsub {
         }
         for (name, _) in memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
         {
-            let marker = Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));
+            let marker =
+                Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));
             let presence =
                 Envelope { kind: stanza.kind, id: None, flags: Flags::OTHER, ..marker }.with_from(from.clone());
             context.send(DeliveryClass::BestEffort, presence, &[context.account.jid.clone().into()]);

@@ -114,8 +114,8 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeN
         nodes.insert(name.clone(), WholeNode { options, items, ..WholeNode::new(&name, node.creator, node.created) });
     }
     for (key, value) in store.data_with_prefix(owner, MEMBER_PREFIX).await? {
-        let jid =
-            BareJid::parse(&key[MEMBER_PREFIX.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+        let jid = BareJid::parse(&key[MEMBER_PREFIX.len()..])
+            .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
         for element in parse_stored_xml(&value)?.children() {
             let (name, member) = Member::parse(element)?;
             let Some(node) = nodes.get_mut(&name) else { continue };

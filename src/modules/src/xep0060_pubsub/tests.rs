@@ -4,8 +4,8 @@ use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 
-use super::access::{self, Access, Affiliation, AccessModel, WriteAccess};
-use crate::transcript::{assert_iq_response, between, form, assert_receives, send_iq, received, online_users, world};
+use super::access::{self, Access, AccessModel, Affiliation, WriteAccess};
+use crate::transcript::{assert_iq_response, assert_receives, between, form, online_users, received, send_iq, world};
 
 const SERVICE: &str = "pubsub.example.com";
 const OK: &str = "'result'";
@@ -55,7 +55,8 @@ fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
 #[test]
 fn reading_rules_match_the_specification_row_by_row() {
     use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsGroup, NeedsPresence};
-    let models = [AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
+    let models =
+        [AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
     for (affiliation, without, with) in [
         (Affiliation::Owner, [Granted; 5], [Granted; 5]),
         (Affiliation::Publisher, [Granted; 5], [Granted; 5]),

@@ -10,7 +10,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, StanzaType, ns};
 
 use super::Limits;
-use super::access::{self, Access, Affiliation, AccessModel};
+use super::access::{self, Access, AccessModel, Affiliation};
 use super::errors::{bad_request, error, presence_subscription_required, unsupported};
 use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, member_key};
 use super::notifications::Notification;
@@ -41,7 +41,10 @@ pub(crate) struct Profile {
 impl Profile {
     pub(super) fn defaults(&self, node: &str) -> Options {
         let options = Options::default().with_preset(if self.is_personal { PEP_DEFAULTS } else { &[] });
-        self.presets.iter().filter(|(name, _)| *name == node).fold(options, |options, (_, preset)| options.with_preset(preset))
+        self.presets
+            .iter()
+            .filter(|(name, _)| *name == node)
+            .fold(options, |options, (_, preset)| options.with_preset(preset))
     }
 }
 
@@ -144,7 +147,8 @@ impl<'p> Transaction<'p> {
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
         let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::MAYBE_APPLIED) };
-        let (is_owner_request, is_set) = (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
+        let (is_owner_request, is_set) =
+            (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.overhead());
         let answer = match (is_owner_request, verb.name(), is_set) {
             (false, "create", true) => self.create(context, request),
@@ -352,8 +356,8 @@ async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, Sto
     let mut nodes: BTreeMap<_, _> = list.children().map(Node::parse).collect::<Result<_, _>>()?;
     if list.children().any(|node| node.attribute("members").is_some()) {
         for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER_PREFIX).await? {
-            let jid =
-                BareJid::parse(&key[MEMBER_PREFIX.len()..]).map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
+            let jid = BareJid::parse(&key[MEMBER_PREFIX.len()..])
+                .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
             for member in parse_stored_xml(&value)?.children().map(Member::parse) {
                 let (name, member) = member?;
                 nodes.entry(name).and_modify(|node| drop(node.members.insert(jid.clone(), member)));

@@ -32,7 +32,12 @@ impl AdvertisedCaps {
     pub(super) fn parse(parent: &Element) -> Option<Self> {
         let version_2 = |element: &Element| {
             let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
-            Some(Self { node: format!("{CAPS2}#{name}.{hash}"), is_version_2: true, function: hash_function(name), hash })
+            Some(Self {
+                node: format!("{CAPS2}#{name}.{hash}"),
+                is_version_2: true,
+                function: hash_function(name),
+                hash,
+            })
         };
         let version_1 = parent.child(ns::CAPS, "c").and_then(|c| {
             let (node, hash) = (c.attribute("node")?, c.attribute("ver")?.to_owned());
@@ -182,8 +187,9 @@ mod tests {
     #[test]
     fn answer_that_hides_a_feature_in_a_form_is_not_verified() {
         let honest = info(Identity::new("client", "pc"), "a z+notify");
-        let advertised = AdvertisedCaps::parse(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
-            .expect("caps");
+        let advertised =
+            AdvertisedCaps::parse(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
+                .expect("caps");
         let form = Form::new(FormKind::Result)
             .with(Field { kind: Some(FieldKind::Hidden), ..Field::new("FORM_TYPE", ["z+notify"]) });
         let forged = Info { forms: vec![form], ..info(Identity::new("client", "pc"), "a") };

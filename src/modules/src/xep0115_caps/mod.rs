@@ -278,7 +278,8 @@ impl Hook<IqResponse> for CapsQuery {
         let interests = interests_in(&info);
         match self.advertised.cache_key().filter(|_| self.advertised.is_verified_by(&info)) {
             Some(key) => {
-                if let Err(error) = self.caps.store(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await {
+                if let Err(error) = self.caps.store(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await
+                {
                     tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
                 }
             }
@@ -287,7 +288,11 @@ impl Hook<IqResponse> for CapsQuery {
         set_session_caps(
             context,
             self.session,
-            Some(SessionCaps { session: self.session, node: self.advertised.node.clone(), interests: interests.clone() }),
+            Some(SessionCaps {
+                session: self.session,
+                node: self.advertised.node.clone(),
+                interests: interests.clone(),
+            }),
         );
         self.listener.on_session_interests(context, &session, interests.difference(&before).collect()).await;
         Flow::Continue

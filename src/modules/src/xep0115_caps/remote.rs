@@ -9,7 +9,7 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::hashes::AdvertisedCaps;
-use super::{Capabilities, Interests, InterestListener, KEY_PREFIX, TIMEOUT, interests_in};
+use super::{Capabilities, InterestListener, Interests, KEY_PREFIX, TIMEOUT, interests_in};
 use crate::entity::hash_name;
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
@@ -27,12 +27,16 @@ pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Ve
     if contact_resources.peek().is_none() {
         return vec![contact.clone()];
     }
-    contact_resources.filter(|(_, (_, interests))| interests.as_ref().is_some_and(|it| it.contains(node)))
+    contact_resources
+        .filter(|(_, (_, interests))| interests.as_ref().is_some_and(|it| it.contains(node)))
         .map(|(resource, _)| resource.clone())
         .collect()
 }
 
-fn update_resources<T>(context: &mut Context<'_>, update_resources: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T) -> T {
+fn update_resources<T>(
+    context: &mut Context<'_>,
+    update_resources: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T,
+) -> T {
     let mut resources = context.account.take_cached::<Resources>().unwrap_or_default();
     let result = update_resources(&mut resources.0);
     if !resources.0.is_empty() {
@@ -68,7 +72,13 @@ impl Tracker {
         }
     }
 
-    async fn record_interests(&self, context: &mut Context<'_>, resource: &Jid, advertised: &AdvertisedCaps, interests: Interests) {
+    async fn record_interests(
+        &self,
+        context: &mut Context<'_>,
+        resource: &Jid,
+        advertised: &AdvertisedCaps,
+        interests: Interests,
+    ) {
         let is_current = update_resources(context, |resources| {
             let known = resources.get_mut(resource).filter(|(node, _)| *node == advertised.node);
             known.map(|(_, known)| *known = Some(interests.clone())).is_some()

@@ -103,7 +103,8 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
     if is_slow {
         world.set_slow();
     }
-    let mut conversation = Conversation { sent: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
+    let mut conversation =
+        Conversation { sent: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
     let mut juliet: Option<Actor<'_>> = None;
     for step in steps {
         match (*step, juliet) {
@@ -143,7 +144,11 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
             break;
         }
     }
-    prop_assert_eq!(conversation.seen, (0..conversation.sent.len()).collect::<BTreeSet<_>>(), "a message was never delivered");
+    prop_assert_eq!(
+        conversation.seen,
+        (0..conversation.sent.len()).collect::<BTreeSet<_>>(),
+        "a message was never delivered"
+    );
     romeo.receives_nothing();
     Ok(())
 }

@@ -100,7 +100,8 @@ impl Pep {
         nodes: Transaction<'_>,
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
-        let mirrors: Vec<_> = self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.from)).collect();
+        let mirrors: Vec<_> =
+            self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.from)).collect();
         notifications.extend(nodes.commit(context).await?);
         for mirror in mirrors {
             let mut nodes = Transaction::open(context, &self.profile).await?;
@@ -125,8 +126,10 @@ async fn publish(
 }
 
 async fn update_mirror(context: &mut Context<'_>, nodes: &mut Transaction<'_>, mirror: &Mirror) -> Result<(), Refusal> {
-    let (source, target) =
-        (nodes.newest_items(context, mirror.from, u32::MAX).await?, nodes.newest_items(context, mirror.to, u32::MAX).await?);
+    let (source, target) = (
+        nodes.newest_items(context, mirror.from, u32::MAX).await?,
+        nodes.newest_items(context, mirror.to, u32::MAX).await?,
+    );
     let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
         nodes.remove(context, mirror.to, &item.id, true).await?;

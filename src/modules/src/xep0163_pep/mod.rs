@@ -34,8 +34,10 @@ use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, 
 
 use crate::entity::parse_stored_xml;
 use crate::refusal::{Refusal, respond};
-use crate::xep0060_pubsub::{FEATURES, Limits, Notification, Profile, Transaction, authorization_form, presence_subscription_required};
-use crate::xep0115_caps::{Capabilities, Interests, InterestListener, remote};
+use crate::xep0060_pubsub::{
+    FEATURES, Limits, Notification, Profile, Transaction, authorization_form, presence_subscription_required,
+};
+use crate::xep0115_caps::{Capabilities, InterestListener, Interests, remote};
 
 pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
 
@@ -157,7 +159,11 @@ impl Pep {
     }
 
     /// Commits a transaction and sends its notifications.
-    pub(crate) async fn commit_and_notify(&self, context: &mut Context<'_>, nodes: Transaction<'_>) -> Result<(), Refusal> {
+    pub(crate) async fn commit_and_notify(
+        &self,
+        context: &mut Context<'_>,
+        nodes: Transaction<'_>,
+    ) -> Result<(), Refusal> {
         let mut notifications = Vec::new();
         let outcome = self.commit(context, nodes, &mut notifications).await;
         self.send_notifications(context, notifications).await;
@@ -280,8 +286,9 @@ impl Hook<Signal> for Pep {
         if signal.name == EVENT_SIGNAL {
             self.deliver(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
         } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), parse_stored_xml(&signal.body)) {
-            let outcome =
-                self.send_last_items(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect()).await;
+            let outcome = self
+                .send_last_items(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect())
+                .await;
             log_failure(context, outcome);
         }
         Flow::Continue
@@ -338,7 +345,12 @@ impl Hook<InboundSubscription> for Pep {
             && context.roster().await.is_ok_and(|roster| roster.get(&contact).is_some_and(|item| item.pending_out))
         {
             for (session, nodes) in interests {
-                context.signal(INTEREST_SIGNAL, session.jid.resource(), interest_payload(nodes.iter()), &[contact.clone().into()]);
+                context.signal(
+                    INTEREST_SIGNAL,
+                    session.jid.resource(),
+                    interest_payload(nodes.iter()),
+                    &[contact.clone().into()],
+                );
             }
         }
         Flow::Continue

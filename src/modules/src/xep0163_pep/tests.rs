@@ -4,7 +4,7 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
-use crate::transcript::{assert_iq_response, between, form, assert_receives, send_iq, received, online_users, world};
+use crate::transcript::{assert_iq_response, assert_receives, between, form, online_users, received, send_iq, world};
 
 const JULIET: &str = "juliet@example.com";
 const OK: &str = "'result'";
@@ -113,10 +113,22 @@ fn private_nodes_stay_private_and_open_ones_serve_strangers() {
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     advertise(&romeo, NICK, NICK);
     world.forget_received();
-    assert_iq_response(&juliet, "set", "", &nick_publication("Secret", "access_model=whitelist persist_items=true"), OK);
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &nick_publication("Secret", "access_model=whitelist persist_items=true"),
+        OK,
+    );
     assert_iq_response(&romeo, "get", JULIET, &items(NICK), "closed-node");
     assert_iq_response(&juliet, "set", "", &nick_publication("Public", "access_model=open"), "precondition-not-met");
-    assert_iq_response(&juliet, "set", "", &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"), OK);
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"),
+        OK,
+    );
     assert_iq_response(&stranger, "get", JULIET, &items("keys"), "<key");
     assert_iq_response(&stranger, "set", JULIET, &publication("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
     assert_iq_response(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
@@ -127,7 +139,13 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
     let world = world("");
     let [juliet, stranger] = online_users(&world, ["juliet", "tybalt"]);
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
-    assert_iq_response(&juliet, "set", "", &publication("private", "1", "<x xmlns='x'/>", "access_model=whitelist"), OK);
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &publication("private", "1", "<x xmlns='x'/>", "access_model=whitelist"),
+        OK,
+    );
     let requests = |node: &str| {
         let disco = |namespace| ("get", format!("<query xmlns='{namespace}' node='{node}'/>"));
         let subscribe = pubsub(&format!("<subscribe node='{node}' jid='tybalt@example.com'/>"));
@@ -166,7 +184,13 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
     let world = world("");
     let [juliet, romeo] = mutual_contacts(&world);
     assert_iq_response(&juliet, "set", "", CARD, OK);
-    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:avatar:metadata"), &format!("{PHOTO_HASH} bytes='3' image/jpeg"));
+    assert_iq_response(
+        &romeo,
+        "get",
+        JULIET,
+        &items("urn:xmpp:avatar:metadata"),
+        &format!("{PHOTO_HASH} bytes='3' image/jpeg"),
+    );
     assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:avatar:data"), "YWJj");
     let id = "b".repeat(40);
     assert_iq_response(
@@ -331,8 +355,20 @@ fn bookmark_conversion_preserves_format_specific_fields() {
     };
     assert_iq_response(&juliet, "set", "", &native("Tomb"), OK);
     let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
-    assert_iq_response(&juliet, "set", "", &private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")), OK);
-    assert_iq_response(&juliet, "get", "", &items(BOOKMARKS), "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>");
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")),
+        OK,
+    );
+    assert_iq_response(
+        &juliet,
+        "get",
+        "",
+        &items(BOOKMARKS),
+        "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>",
+    );
     assert_iq_response(&juliet, "set", "", &native("Vault"), OK);
     assert_iq_response(
         &juliet,

@@ -154,7 +154,9 @@ impl Archive {
         peer: Option<&Jid>,
     ) -> Result<bool, vesta_engine::StoreError> {
         match peer {
-            Some(peer) if rules::is_archivable(stanza) => preferences::allow_archiving(context, self.default_policy(), peer).await,
+            Some(peer) if rules::is_archivable(stanza) => {
+                preferences::allow_archiving(context, self.default_policy(), peer).await
+            }
             _ => Ok(false),
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
-use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage, View};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::archive::{ArchiveResult, Bound, Fin, Metadata, Query};
@@ -126,8 +126,10 @@ impl QueryHandler {
         let mut store_query = self.build_store_query(context, ids, query, &paging).await?;
         if let Some(text) = text {
             let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
-            let wider =
-                StoredQuery { limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 }, ..store_query.clone() };
+            let wider = StoredQuery {
+                limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 },
+                ..store_query.clone()
+            };
             let mut found =
                 context.store().log_search(owner, text, &wider).await?.ok_or(Condition::FeatureNotImplemented)?;
             found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
@@ -138,8 +140,13 @@ impl QueryHandler {
         }
         let (messages, complete) = read_page(context, store_query).await?;
         let archive_id = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
-        let page = rsm::Page { first: archive_id(messages.first()), last: archive_id(messages.last()), ..rsm::Page::default() };
-        let redact = |message| Some(result_message(message, query, owner, ids, redact(parse_stored(context, message, ids)?)?));
+        let page = rsm::Page {
+            first: archive_id(messages.first()),
+            last: archive_id(messages.last()),
+            ..rsm::Page::default()
+        };
+        let redact =
+            |message| Some(result_message(message, query, owner, ids, redact(parse_stored(context, message, ids)?)?));
         let mut results: Vec<_> = messages.iter().filter_map(redact).collect();
         if query.flip_page {
             results.reverse();
@@ -310,7 +317,13 @@ fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds)
 }
 
 /// Wraps an archived message in a result message for the client.
-fn result_message(message: &StoredMessage, query: &Query, owner: &BareJid, ids: ArchiveIds, stanza: Envelope) -> Envelope {
+fn result_message(
+    message: &StoredMessage,
+    query: &Query,
+    owner: &BareJid,
+    ids: ArchiveIds,
+    stanza: Envelope,
+) -> Envelope {
     let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);

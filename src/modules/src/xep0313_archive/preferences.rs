@@ -39,7 +39,11 @@ pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks)
 ///
 /// # Errors
 /// A store error, if the required data is not cached yet.
-pub(super) async fn allow_archiving(context: &mut Context<'_>, default: Policy, peer: &Jid) -> Result<bool, StoreError> {
+pub(super) async fn allow_archiving(
+    context: &mut Context<'_>,
+    default: Policy,
+    peer: &Jid,
+) -> Result<bool, StoreError> {
     load(context).await?;
     let preferences = cached(context);
     let is_in = |list: &[Jid]| list.iter().any(|jid| covers(jid, peer));

@@ -86,8 +86,10 @@ fn expect_fin(actor: &Actor<'_>, complete: bool, page: &[u64]) {
         }
         _ => String::new(),
     };
-    actor
-        .receives(&format!("<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'{complete}>{}</fin></iq>", rsm_set(&ends)));
+    actor.receives(&format!(
+        "<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'{complete}>{}</fin></iq>",
+        rsm_set(&ends)
+    ));
 }
 
 fn expect_page(actor: &Actor<'_>, content: &str, complete: bool, seconds: &[u64]) {
@@ -158,8 +160,18 @@ fn query_filters_by_time_id_and_correspondent() {
     expect_page(&juliet, &form(&[("start", "1969-12-31T23:59:59Z"), ("end", &second(1))]), true, &[1]);
     expect_page(&juliet, &form(&[("start", "9999-12-31T23:59:59Z")]), true, &[]);
     expect_page(&juliet, &form(&[("end", "1969-12-31T23:59:59Z")]), true, &[]);
-    expect_page(&juliet, &form(&[("after-id", &archive_id_at(2_000)), ("before-id", &archive_id_at(5_000))]), true, &[3, 4]);
-    expect_page(&juliet, &form(&[("ids", &format!("{} {}", archive_id_at(4_000), archive_id_at(1_000)))]), true, &[1, 4]);
+    expect_page(
+        &juliet,
+        &form(&[("after-id", &archive_id_at(2_000)), ("before-id", &archive_id_at(5_000))]),
+        true,
+        &[3, 4],
+    );
+    expect_page(
+        &juliet,
+        &form(&[("ids", &format!("{} {}", archive_id_at(4_000), archive_id_at(1_000)))]),
+        true,
+        &[1, 4],
+    );
     expect_page(&juliet, &form(&[("with", "romeo@example.net")]), true, &[1, 2, 3, 4, 5]);
     expect_page(&juliet, &form(&[("with", "romeo@example.net/field")]), true, &[]);
     expect_page(&juliet, &form(&[("with", "juliet@example.com")]), true, &[]);
@@ -212,7 +224,8 @@ fn a_page_is_no_larger_than_the_server_allows() {
 fn invalid_queries_are_rejected_with_specific_errors() {
     let world = world(Config::default());
     let (_, juliet) = five_messages(&world);
-    let unknown = ["nonsense", "0", "+1", "fffffffffffffffff", &archive_id_at(1_500), &archive_id_at(1_000).to_uppercase()];
+    let unknown =
+        ["nonsense", "0", "+1", "fffffffffffffffff", &archive_id_at(1_500), &archive_id_at(1_000).to_uppercase()];
     for id in unknown.into_iter().filter(|id| *id != self::archive_id_at(1_000)) {
         expect_query_error(&juliet, &rsm_set(&format!("<after>{id}</after>")), "cancel", "item-not-found");
         expect_query_error(&juliet, &rsm_set(&format!("<before>{id}</before>")), "cancel", "item-not-found");
@@ -220,7 +233,12 @@ fn invalid_queries_are_rejected_with_specific_errors() {
             expect_query_error(&juliet, &form(&[(field, id)]), "cancel", "item-not-found");
         }
     }
-    expect_query_error(&juliet, &form(&[("ids", &format!("{} {}", archive_id_at(1_000), archive_id_at(9_000)))]), "cancel", "item-not-found");
+    expect_query_error(
+        &juliet,
+        &form(&[("ids", &format!("{} {}", archive_id_at(1_000), archive_id_at(9_000)))]),
+        "cancel",
+        "item-not-found",
+    );
     for max in ["-1", "ten", "", "4294967296", "1.5"] {
         expect_query_error(&juliet, &rsm_set(&format!("<max>{max}</max>")), "modify", "bad-request");
     }
@@ -496,7 +514,8 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
         stanza_id("juliet@example.com", &archive_id_at(1_000))
     ));
     let account = world.account("juliet@example.com");
-    let offline_flags = || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
+    let offline_flags =
+        || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
     assert_eq!(offline_flags(), [false, true]);
 
     // The second message is offline, and the first is about to become so.
@@ -570,7 +589,7 @@ fn new_leader_completes_delivery_of_an_already_stored_message() {
     world.forget_caches();
     romeo.sends(message);
     let late = chamber.takes().expect("the message");
-    assert!(late.logged > 0);
+    assert!(late.stored_id() > 0);
     romeo.sends(message);
     world.nobody_receives_anything();
 }
@@ -674,7 +693,12 @@ fn messages_past_the_retention_period_are_pruned() {
     assert_eq!(world.prune("example.com", 1), 1);
     assert_eq!(world.prune("example.com", 100), 1);
     expect_page(&juliet, "", true, &[3, 4, 5]);
-    expect_query_error(&juliet, &rsm_set(&format!("<after>{}</after>", archive_id_at(1_000))), "cancel", "item-not-found");
+    expect_query_error(
+        &juliet,
+        &rsm_set(&format!("<after>{}</after>", archive_id_at(1_000))),
+        "cancel",
+        "item-not-found",
+    );
 }
 
 /// A new account does not inherit the archive of a removed account with the same name.

@@ -15,8 +15,9 @@ use super::records::{PREFIX, Record};
 use crate::entity::{address, hash_name};
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list).effect =
-        Effect::AuditedRead;
+    declarations
+        .command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list)
+        .effect = Effect::AuditedRead;
     declarations.personal_data.push(Box::new(UploadedFiles));
 }
 
@@ -56,10 +57,17 @@ struct File {
 
 async fn list(call: Call, List { account, listing }: List) -> Result<Page<File>> {
     call.check_account(&account).await?;
-    let file =
-        |Record { id, name, size, expires_at, .. }| File { name, size, expires: expires_at.checked_mul(1_000).map(Time), id };
-    let files =
-        stored_files(call.database(), &account).await?.into_iter().map(file).filter(|it| listing.matches_search(&it.name));
+    let file = |Record { id, name, size, expires_at, .. }| File {
+        name,
+        size,
+        expires: expires_at.checked_mul(1_000).map(Time),
+        id,
+    };
+    let files = stored_files(call.database(), &account)
+        .await?
+        .into_iter()
+        .map(file)
+        .filter(|it| listing.matches_search(&it.name));
     listing.sort_and_page(files, |it| format!("{} {}", it.name, it.id))
 }
 

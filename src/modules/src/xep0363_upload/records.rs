@@ -127,9 +127,12 @@ pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, 
         "claim" | "stored" if is_claimant && (record.is_stored || request.name() == "claim") => return Ok(None),
         "stored" if is_claimant => {
             record.is_stored = true;
-            record.expires_at = if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
+            record.expires_at =
+                if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
         }
-        "release" if is_claimant && !record.is_stored => (record.attempt, record.expires_at) = (None, record.slot_expires_at),
+        "release" if is_claimant && !record.is_stored => {
+            (record.attempt, record.expires_at) = (None, record.slot_expires_at)
+        }
         _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
     }
     record.save(context).await?;

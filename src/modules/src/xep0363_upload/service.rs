@@ -158,7 +158,16 @@ impl Upload {
         }
         let (name, media_type) = (name.to_owned(), media_type.map(str::to_owned));
         let expires_at = now.saturating_add(self.config.slot_seconds);
-        Ok(Record { id, name, size, media_type, slot_expires_at: expires_at, expires_at, attempt: None, is_stored: false })
+        Ok(Record {
+            id,
+            name,
+            size,
+            media_type,
+            slot_expires_at: expires_at,
+            expires_at,
+            attempt: None,
+            is_stored: false,
+        })
     }
 
     fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {

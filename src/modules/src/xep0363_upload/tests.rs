@@ -13,7 +13,13 @@ fn world_with_uploads(extra_config: &str) -> World {
 
 #[track_caller]
 fn request(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
-    assert_iq_response(user, "get", SERVICE, &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"), pattern)
+    assert_iq_response(
+        user,
+        "get",
+        SERVICE,
+        &format!("<request xmlns='urn:xmpp:http:upload:0' {attributes}/>"),
+        pattern,
+    )
 }
 
 /// A slot for `a b.png` of 100 bytes, as a connection manager sees it.
@@ -59,7 +65,11 @@ impl<'w> Slot<'w> {
 }
 
 fn resolve(world: &World, token: &str, signature: &str) -> String {
-    call_service(world, SERVICE, &format!("<resolve xmlns='urn:vesta:upload' token='{token}' signature='{signature}'/>"))
+    call_service(
+        world,
+        SERVICE,
+        &format!("<resolve xmlns='urn:vesta:upload' token='{token}' signature='{signature}'/>"),
+    )
 }
 
 #[test]
@@ -67,7 +77,13 @@ fn service_announces_its_size_limit() {
     let world = world_with_uploads("");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    assert_iq_response(&romeo, "get", "example.com", "<query xmlns='http://jabber.org/protocol/disco#items'/>", SERVICE);
+    assert_iq_response(
+        &romeo,
+        "get",
+        "example.com",
+        "<query xmlns='http://jabber.org/protocol/disco#items'/>",
+        SERVICE,
+    );
     let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
     assert_iq_response(&romeo, "get", SERVICE, info, "category='store' max-file-size 104857600");
 }

@@ -15,7 +15,13 @@ use crate::entity::attribute_or_empty;
 use crate::erasure::{erase_from_values, refers_to};
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("report.list", "GET /domains/{domain}/reports", Role::UserManager, "Reports of abuse", reports);
+    declarations.command(
+        "report.list",
+        "GET /domains/{domain}/reports",
+        Role::UserManager,
+        "Reports of abuse",
+        reports,
+    );
     declarations.personal_data.push(Box::new(ReportsAboutAccount));
 }
 
@@ -58,7 +64,8 @@ struct Report {
 
 async fn reports(call: Call, Reports { domain, cursor }: Reports) -> Result<Page<Report>> {
     call.check_host(domain.as_str())?;
-    let page = call.send_iq(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
+    let page =
+        call.send_iq(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
     let report = |it: &Element| {
         let [time, reported, reason, by, messages] =
             ["at", "jid", "reason", "by", "messages"].map(|name| attribute_or_empty(it, name));

@@ -98,7 +98,8 @@ fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
 impl SpamReports {
     /// Stores the reports in a block request. A JID that the account has reported before is not reported again.
     pub(crate) async fn store_reports(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
-        let mut new: Vec<_> = block.children().filter_map(|item| parse_report(context, item)).take(REPORTS_MAX).collect();
+        let mut new: Vec<_> =
+            block.children().filter_map(|item| parse_report(context, item)).take(REPORTS_MAX).collect();
         if new.is_empty() {
             return Ok(());
         }

@@ -77,7 +77,11 @@ async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page
             ["id", "username", "creator", "expires"].map(|name| attribute_or_empty(it, name));
         Invitation { id, user_name, creator, expires }
     };
-    Ok(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "list")).await?.children().map(invitation).collect())
+    Ok(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "list"))
+        .await?
+        .children()
+        .map(invitation)
+        .collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -117,7 +121,8 @@ struct OneInvitation {
 
 async fn revoke(call: Call, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
     call.check_host(domain.as_str())?;
-    let revoked = optional(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    let revoked =
+        optional(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
     revoked.ok_or_else(|| missing(format!("open invitation {id:?}")))?;
     done("Revoked the invitation.")
 }

@@ -24,7 +24,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::Account;
-use crate::entity::{parse_boolean, hash_name};
+use crate::entity::{hash_name, parse_boolean};
 use crate::xep0077_registration::{self, NewAccount};
 
 pub use tokens::{NAMESPACE, service_address};
@@ -150,7 +150,11 @@ fn token_request(verb: &str, preauth: &Element) -> Element {
 }
 
 /// Pre-approves a contact's subscription, and requests a subscription to the contact.
-async fn subscribe_mutually(context: &mut Context<'_>, contact: &Jid, preauth: Option<&Element>) -> Result<(), StanzaError> {
+async fn subscribe_mutually(
+    context: &mut Context<'_>,
+    contact: &Jid,
+    preauth: Option<&Element>,
+) -> Result<(), StanzaError> {
     context.send_subscription(PresenceType::Subscribed, contact, None).await?;
     context.send_subscription(PresenceType::Subscribe, contact, preauth).await
 }
@@ -262,7 +266,9 @@ impl DiscoNodes for Invitations {
                 Items { node: Some(ns::COMMANDS.into()), items: commands.into_iter().map(item).collect() }.to_element(),
             ));
         }
-        let command = commands.into_iter().find(|(command_node, _)| Some(*command_node) == node && query.namespace() == ns::DISCO_INFO);
+        let command = commands
+            .into_iter()
+            .find(|(command_node, _)| Some(*command_node) == node && query.namespace() == ns::DISCO_INFO);
         Ok(command.map(|(node, name)| {
             let (identities, features) = (
                 vec![Identity::new("automation", "command-node").with_name(name)],
@@ -285,7 +291,9 @@ impl Hook<InboundSubscription> for Invitations {
         let (Some(preauth), Some(contact)) = (preauth, stanza.from_bare()) else { return Flow::Continue };
         let outcome = match call_service(
             context,
-            token_request("accept", &preauth).with("creator", context.account.jid.as_str()).with("by", contact.as_str()),
+            token_request("accept", &preauth)
+                .with("creator", context.account.jid.as_str())
+                .with("by", contact.as_str()),
         )
         .await
         {
@@ -306,7 +314,10 @@ impl RegistrationHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if payload.is(ns::PREAUTH, "preauth") {
-            return call_service(context, token_request("check", &payload)).await?.map(|_| None).ok_or_else(invalid_token);
+            return call_service(context, token_request("check", &payload))
+                .await?
+                .map(|_| None)
+                .ok_or_else(invalid_token);
         }
         let (Some(preauth), Some(username)) =
             (payload.child(ns::PREAUTH, "preauth"), context.account.jid.local().map(str::to_owned))
@@ -316,8 +327,9 @@ impl RegistrationHandler for Invitations {
             }
             return self.registration.answer(context, request).await;
         };
-        let invitation =
-            call_service(context, token_request("claim", preauth).with("username", &username)).await?.ok_or_else(invalid_token)?;
+        let invitation = call_service(context, token_request("claim", preauth).with("username", &username))
+            .await?
+            .ok_or_else(invalid_token)?;
         if let Err(error) = self.registration.answer(context, request).await {
             call_service(context, token_request("release", preauth).with("username", &username)).await?;
             return Err(error);

@@ -24,7 +24,7 @@ use vesta_xmpp::Secret;
 use super::current_address::CurrentAddressDialer;
 use super::{leaders, placer, readiness, shards};
 use crate::clock;
-use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaOutcome, RouterEntry, MemberStatus};
+use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, RouterEntry};
 use crate::meta::{MetaMachine, propose};
 use crate::raft::{OpenError, ProposeError, RaftHost};
 use crate::router::Router;
@@ -215,7 +215,7 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_late: bool) -> Res
     let has_member = reachable.iter().any(|identity| identity.member.is_some());
     let is_discoverable = reachable.iter().any(|identity| identity.name == router.config.name);
     if !has_member && !is_discoverable {
-        let reason = "cluster.join leads to no router that is in a cluster, and not to this one, which could found it";
+        let reason = "cluster.join names neither a member of a cluster nor this router, so this router can neither join nor bootstrap one";
         return Ok(AdmissionOutcome::RetryLater(reason.into()));
     }
     let marker = match BootstrapMarker::read_or_create(&*router.store, disk).await {
@@ -223,7 +223,8 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_late: bool) -> Res
         Err(error) => return Ok(AdmissionOutcome::RetryLater(format!("the database does not answer: {error}"))),
     };
     // After the cluster was bootstrapped again, surviving routers still report the old cluster id and do not count.
-    let is_bootstrapped = reachable.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == marker.cluster));
+    let is_bootstrapped =
+        reachable.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == marker.cluster));
     if marker.disk == disk && !is_bootstrapped {
         return Ok(AdmissionOutcome::Admitted((marker.cluster, BOOTSTRAP_NODE)));
     }
@@ -259,7 +260,8 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool,
     if router.config.is_single_node() {
         return Ok(true);
     }
-    match request_admission_from_all(router, &resolve_routers(router).await, disk, &Secret::new([]), Some(member)).await {
+    match request_admission_from_all(router, &resolve_routers(router).await, disk, &Secret::new([]), Some(member)).await
+    {
         Ok(AdmissionOutcome::Admitted(_)) => Ok(true),
         Ok(AdmissionOutcome::RetryLater(_)) => Ok(false),
         // A peer belongs to another cluster. If that cluster uses this router's database, it has replaced the cluster recorded on this
@@ -323,9 +325,11 @@ async fn request_admission_from_all(
         member,
         version: VERSION,
     };
-    let mut answer = AdmissionOutcome::RetryLater("none of the routers that cluster.join names is in the cluster".into());
+    let mut answer =
+        AdmissionOutcome::RetryLater("none of the routers that cluster.join names is in the cluster".into());
     // Handle responses in order of arrival, because a request to a stale address ends only with a timeout.
-    let mut answers: FuturesUnordered<_> = addresses.iter().map(|address| request_admission(router, &request, address)).collect();
+    let mut answers: FuturesUnordered<_> =
+        addresses.iter().map(|address| request_admission(router, &request, address)).collect();
     while let Some(outcome) = answers.next().await {
         match outcome? {
             Some(AdmissionOutcome::Admitted(member)) => return Ok(AdmissionOutcome::Admitted(member)),
@@ -337,7 +341,11 @@ async fn request_admission_from_all(
 }
 
 /// Requests admission from one router, following redirects. Returns `None` if no router gave a usable answer.
-async fn request_admission(router: &Router, request: &AdmitRequest, first: &str) -> Result<Option<AdmissionOutcome>, JoinError> {
+async fn request_admission(
+    router: &Router,
+    request: &AdmitRequest,
+    first: &str,
+) -> Result<Option<AdmissionOutcome>, JoinError> {
     /// Maximum number of routers that one attempt contacts.
     const HOPS_MAX: usize = 4;
     let mut address = first.to_owned();
@@ -348,7 +356,9 @@ async fn request_admission(router: &Router, request: &AdmitRequest, first: &str)
             Ok(Admission::Redirect(None)) => return Ok(None),
             Ok(Admission::RetryLater(reason)) => return Ok(Some(AdmissionOutcome::RetryLater(reason))),
             Ok(Admission::Refused(reason)) => return Err(JoinError::Refused(reason)),
-            Ok(Admission::Removed) => return Err(JoinError::Removed(request.member.map_or(NodeId(0), |(_, node)| node))),
+            Ok(Admission::Removed) => {
+                return Err(JoinError::Removed(request.member.map_or(NodeId(0), |(_, node)| node)));
+            }
             Err(error) => {
                 tracing::debug!(%error, "admission request failed");
                 return Ok(None);
@@ -419,9 +429,9 @@ impl Router {
                 "a router named {:?} (id {node}) with another disk answers, or did so a moment ago",
                 request.name
             )),
-            Ok(MetaOutcome::Full) => {
-                Admission::RetryLater("the cluster has reached its size limit; `vesta ctl cluster size` changes it".into())
-            }
+            Ok(MetaOutcome::Full) => Admission::RetryLater(
+                "the cluster has reached its size limit; `vesta ctl cluster size` changes it".into(),
+            ),
             Ok(MetaOutcome::TooOld(level)) => Admission::Refused(format!(
                 "every router has been upgraded to feature level {level}, and this release knows {} only: run a newer one",
                 request.version

@@ -45,7 +45,9 @@ fn has_unknown_leader(router: &Router) -> bool {
 
 /// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
 async fn exchange_leaders(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
-    let replies = join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec()))).await;
+    let replies =
+        join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec())))
+            .await;
     let mut all_answered = true;
     for theirs in replies {
         match theirs {
@@ -64,6 +66,8 @@ pub fn own_leaders(router: &Router) -> Vec<Leader> {
 /// The shards that have a leader now, as reported by the leaders themselves.
 pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
     let own = own_leaders(router);
-    let replies = join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone()))).await;
+    let replies =
+        join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone())))
+            .await;
     replies.into_iter().flatten().flatten().chain(own).map(|leader| leader.shard).collect()
 }

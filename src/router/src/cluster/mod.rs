@@ -12,9 +12,9 @@
 //! The router that executes a step keeps no state of its own. A step in progress is in the replicated state, and the current leader of
 //! `meta` completes it. A shard's own Raft log defines its voters.
 
+mod current_address;
 pub mod join;
 pub mod leaders;
-mod current_address;
 pub mod placer;
 pub mod readiness;
 pub mod shards;

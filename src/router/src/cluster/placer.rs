@@ -14,8 +14,8 @@ use vesta_wire::{NodeId, ShardId};
 
 use super::{leaders, shards};
 use crate::clock;
-use crate::meta::plan::{self, Member, ShardReplicas, ClusterView, Step};
-use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaOutcome, MetaState, RouterEntry, MemberStatus};
+use crate::meta::plan::{self, ClusterView, Member, ShardReplicas, Step};
+use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, MetaState, RouterEntry};
 use crate::meta::{MetaMachine, propose};
 use crate::raft::Group;
 use crate::router::Router;
@@ -189,7 +189,9 @@ impl Placer {
         let now = clock::instant();
         let removed = present.iter().copied().filter(|node| state.was_removed(*node));
         let in_removal_grace: Vec<_> = removed
-            .filter(|node| *self.removed_at.entry(*node).or_insert(now) + REMOVAL_GRACE > now && self.is_responsive(*node))
+            .filter(|node| {
+                *self.removed_at.entry(*node).or_insert(now) + REMOVAL_GRACE > now && self.is_responsive(*node)
+            })
             .collect();
         let situation = planner_input(&self.router, state, |node| !self.is_responsive(node));
         let voters = plan::meta_voters(&situation.members, membership.voters.last().map_or(&[], Vec::as_slice));
@@ -260,7 +262,8 @@ impl Placer {
         }
         let change = ShardChange { shard, voters: router_infos(state, next), leader: None };
         let (router, meta, voters) = (self.router.clone(), self.meta.clone(), next.to_vec());
-        let holders = router_infos(state, &state.placement(shard).map_or(Vec::new(), |placement| placement.holders().collect()));
+        let holders =
+            router_infos(state, &state.placement(shard).map_or(Vec::new(), |placement| placement.holders().collect()));
         self.spawn_task(TaskKey::Shard(shard), async move {
             request_shard_change(&router, &holders, change).await?;
             router.metrics.count_shard_move();
@@ -297,7 +300,9 @@ impl Placer {
             let has_leader = placed.leader.is_some_and(|leader| self.is_responsive(leader));
             if has_leader && 2 * answering > placed.voters.len() {
                 self.leaderless_since.remove(&shard);
-            } else if *self.leaderless_since.entry(shard).or_insert(now) + self.router.config.quorum_recovery_after < now {
+            } else if *self.leaderless_since.entry(shard).or_insert(now) + self.router.config.quorum_recovery_after
+                < now
+            {
                 overdue.push(shard);
             }
         }
@@ -319,7 +324,8 @@ impl Placer {
             // Prefer one of the shard's voters, which has its surviving state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
             let candidates = situation.members.iter().filter(|it| !it.lost && (!it.leaving || is_voter(it.node)));
-            let Some(on) = candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node))) else {
+            let Some(on) = candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
+            else {
                 return Ok(());
             };
             tracing::error!(%shard, %on, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");

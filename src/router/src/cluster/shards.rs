@@ -47,7 +47,11 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         }
         let own = router.node();
         let (wanted, present, is_removed) = meta.read(|machine| {
-            (placements_on(&machine.0, own), machine.0.routers().cloned().collect::<Vec<_>>(), machine.0.was_removed(own))
+            (
+                placements_on(&machine.0, own),
+                machine.0.routers().cloned().collect::<Vec<_>>(),
+                machine.0.was_removed(own),
+            )
         });
         if is_removed {
             return exit_after_removal(&router, &host).await;
@@ -113,7 +117,9 @@ async fn open_shard(
     placement: &Placement,
     surviving: Option<ShardState>,
 ) -> bool {
-    let opened = host.open_group(placement.group, router.node(), ShardMachine::default(), CurrentAddressDialer::new(router)).await;
+    let opened = host
+        .open_group(placement.group, router.node(), ShardMachine::default(), CurrentAddressDialer::new(router))
+        .await;
     let group = match opened {
         Ok(group) => group,
         Err(error) => {
@@ -281,11 +287,13 @@ pub async fn hand_over(router: &Router) {
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
 pub(crate) async fn hand_over_shard(own: NodeId, leading: &Arc<ShardLeader>) {
     leading.failover.save_all_checkpoints().await;
-    let mut successors: Vec<_> = leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
+    let mut successors: Vec<_> =
+        leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
     successors.sort_by_key(|successor| leading.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
         let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.successor = successor.0);
-        match leading.state.group.transfer_leadership(successor, suspend_and_await_acks(leading)).instrument(span).await {
+        match leading.state.group.transfer_leadership(successor, suspend_and_await_acks(leading)).instrument(span).await
+        {
             Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.wait_until_forwarded().await,
             Err(error) => {
                 tracing::warn!(shard = %leading.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vesta_engine::StoreError;
-use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, StoredMessage, DedupHash, View};
+use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::store::{Change, Credentials};
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
@@ -137,7 +137,8 @@ impl Journal {
 
     async fn read_page(&self, after: StoredId) -> Result<Vec<StoredMessage>, StoreError> {
         let (view, after) = (View::Waiting, Some(after));
-        let query = StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
+        let query =
+            StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
         self.leader.peers().router.store.log_page(&self.owner, &query).await
     }
 

@@ -15,7 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::Leadership;
-use super::journal::{Journal, CompletedWrite};
+use super::journal::{CompletedWrite, Journal};
 use super::usage::Amount;
 use super::window::{Item, State, Window};
 use super::{Caller, PeerStatus};
@@ -185,7 +185,9 @@ impl QueueTask {
         match event {
             Event::Stanza(arrived) => self.enqueue(arrived).await,
             Event::Poll(caller, poll) => self.poll(caller, poll),
-            Event::Failed { steps, is_permanent } if self.streams.is_empty() => self.handle_dial_failure(steps, is_permanent),
+            Event::Failed { steps, is_permanent } if self.streams.is_empty() => {
+                self.handle_dial_failure(steps, is_permanent)
+            }
             Event::Submitted(authentication) => self.incoming = Some(authentication),
             Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
             Event::Failed { .. } | Event::Wake => {}
@@ -193,7 +195,8 @@ impl QueueTask {
     }
 
     async fn enqueue(&mut self, arrived: RoutedStanza) {
-        let (is_stored, dedup_key) = (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.dedup_key_of(it).0));
+        let (is_stored, dedup_key) =
+            (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.dedup_key_of(it).0));
         if self.is_absent_component() {
             return self.refuse(arrived, &component_absent_error());
         }
@@ -213,8 +216,9 @@ impl QueueTask {
         }
         let RoutedStanza { stanza, .. } = &arrived;
         // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
-        let id =
-            |dedup_key: u128| digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()]);
+        let id = |dedup_key: u128| {
+            digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()])
+        };
         if !is_stored {
             let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random, id));
             self.window.push(Item {
@@ -413,7 +417,8 @@ impl QueueTask {
         let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_MAX);
         self.bounce(&error, |item| {
             let timeout = if item.queued.position > 0 { timeout } else { UNSTORED_TIMEOUT_MS };
-            let is_late = remaining > 0 && (item.queued_at.0 < refused_until || (!has_stream && item.queued_at.0 + timeout < now));
+            let is_late = remaining > 0
+                && (item.queued_at.0 < refused_until || (!has_stream && item.queued_at.0 + timeout < now));
             remaining -= usize::from(is_late);
             is_late
         });

@@ -37,9 +37,8 @@ fn sender(stanza: &Envelope) -> &str {
 impl Usage {
     /// Whether a stanza fits into `limit`, of which one sender gets half.
     pub(super) fn admits(&self, stanza: &Envelope, limit: Amount) -> bool {
-        let (sender_usage, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| Budget {
-            capacity,
-            share: capacity.div_ceil(2),
+        let (sender_usage, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| {
+            Budget { capacity, share: capacity.div_ceil(2) }
         });
         half(limit.stanzas).admits(self.total.stanzas, sender_usage.stanzas, 1)
             && half(limit.bytes).admits(self.total.bytes, sender_usage.bytes, stanza.weight() as u64)

@@ -76,7 +76,12 @@ impl Window {
     }
 
     /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
-    pub(super) fn take(&mut self, stream: u64, batch: u64, is_for_stream: impl Fn(&QueuedStanza) -> bool) -> Vec<QueuedStanza> {
+    pub(super) fn take(
+        &mut self,
+        stream: u64,
+        batch: u64,
+        is_for_stream: impl Fn(&QueuedStanza) -> bool,
+    ) -> Vec<QueuedStanza> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let ready =
             self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);

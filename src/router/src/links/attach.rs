@@ -7,7 +7,9 @@ use tokio::sync::mpsc;
 use tracing::Instrument;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_wire::attach::{Announced, Inbound, OLDEST_VERSION, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{
+    Announced, Inbound, OLDEST_VERSION, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION,
+};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
 use vesta_wire::{Epoch, Sequence, SessionId, Term};
@@ -47,7 +49,8 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         tracing::info!(%manager, version, "connection manager attached");
         // In a single process the manager dies with the router, so receipts protect nothing.
         let wants_receipts = !router.config.is_single_node();
-        let handle = ManagerHandle::new(manager, link.sender, wants_receipts).with_version_and_counter(version, router.metrics.new_copy_counter());
+        let handle = ManagerHandle::new(manager, link.sender, wants_receipts)
+            .with_version_and_counter(version, router.metrics.new_copy_counter());
         AttachedLink::new(&router, Arc::new(handle))
     });
     drop(span);
@@ -171,8 +174,17 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
                 let (manager, attempt) = (handle.clone(), leader.failover.next_attempt());
-                let resume =
-                    ResumeRequest { attempt, manager, request, number: session, digest, handled, stream, login, generation };
+                let resume = ResumeRequest {
+                    attempt,
+                    manager,
+                    request,
+                    number: session,
+                    digest,
+                    handled,
+                    stream,
+                    login,
+                    generation,
+                };
                 leader.failover.resume_when_settled(account, resume);
             }
         }
@@ -197,14 +209,26 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             }
         }
         ToRouter::Announce {
-            term, session, epoch, jid, received, delivered, accepted, sent, received_messages, high_water_marks, ..
+            term,
+            session,
+            epoch,
+            jid,
+            received,
+            delivered,
+            accepted,
+            sent,
+            received_messages,
+            high_water_marks,
+            ..
         } => {
-            let progress = SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
+            let progress =
+                SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
             for refused in handle.handle_receipt(receipt, &refused) {
-                match router.any_shard_leader(refused.shard).is_some_and(|leader| leader.delivery.on_refused(&refused)) {
+                match router.any_shard_leader(refused.shard).is_some_and(|leader| leader.delivery.on_refused(&refused))
+                {
                     true => refused.guard.done(),
                     false => router.requeue_unconfirmed(refused.shard, refused.stanza, refused.guard),
                 }

@@ -91,7 +91,8 @@ impl Forwarder {
     }
 
     fn submit_next(&mut self, local_leader: &Arc<ShardLeader>) -> SendOutcome {
-        let is_taken = self.lanes.next_local(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
+        let is_taken =
+            self.lanes.next_local(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
         if is_taken { SendOutcome::Dispatched } else { SendOutcome::Blocked }
     }
 
@@ -223,8 +224,9 @@ impl Forwarder {
         let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
         let is_congested = self.lanes.is_congested();
-        let (released, expired) =
-            self.lanes.with_lane(shard, |lane| (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested)));
+        let (released, expired) = self.lanes.with_lane(shard, |lane| {
+            (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested))
+        });
         // Outside the lock, because completing a guard may touch a lane.
         released.into_iter().for_each(AckGuard::done);
         expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));

@@ -13,7 +13,7 @@ use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 use crate::router::Router;
 use crate::routing::answers::ForwardReplies;
 use crate::routing::overloaded;
-use crate::routing::{AckGuard, RoutedStanza, Broadcast};
+use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 use crate::shard::leader::{SubmitError, Work};
 
 const READ_BATCH: usize = 256;

@@ -9,7 +9,7 @@ use vesta_wire::cluster::ClusterId;
 use vesta_wire::raft::GroupId;
 use vesta_wire::{NodeId, ShardId};
 
-use super::state::{MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry, MemberStatus};
+use super::state::{MemberStatus, MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry};
 
 /// The bytes are not a valid command, outcome or snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -316,7 +316,12 @@ mod tests {
     fn commands_outcomes_and_state_round_trip() {
         let shard = ShardId(3);
         let commands = [
-            MetaCommand::Bootstrap { cluster: ClusterId(9), generation: 6, shards: 4, bootstrap_node: router("sr-0", 1) },
+            MetaCommand::Bootstrap {
+                cluster: ClusterId(9),
+                generation: 6,
+                shards: 4,
+                bootstrap_node: router("sr-0", 1),
+            },
             MetaCommand::Admit { entry: router("sr-1", 2), replaces_node: None },
             MetaCommand::Admit { entry: router("sr-1", 3), replaces_node: Some(NodeId(3)) },
             MetaCommand::Admit { entry: router("sr-1", 4), replaces_node: None },

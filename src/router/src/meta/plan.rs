@@ -210,12 +210,19 @@ impl<'a> Planner<'a> {
 
     /// The routers, apart from `other_voters`, that could get a replica.
     fn candidates(&self, other_voters: &[NodeId]) -> impl Iterator<Item = NodeId> {
-        self.members.keys().copied().filter(|node| self.is_staying(*node) && self.is_reachable(*node) && !other_voters.contains(node))
+        self.members
+            .keys()
+            .copied()
+            .filter(|node| self.is_staying(*node) && self.is_reachable(*node) && !other_voters.contains(node))
     }
 
     /// The cost of placing a replica of `shard` on `node`. The router with the lowest cost is chosen.
     fn cost(&self, shard: ShardId, node: NodeId, other_voters: &[NodeId]) -> (usize, usize, Reverse<u64>) {
-        (self.count_in_same_zone(node, other_voters), self.loads[&node], Reverse(rendezvous_score(shard, &self.members[&node].name)))
+        (
+            self.count_in_same_zone(node, other_voters),
+            self.loads[&node],
+            Reverse(rendezvous_score(shard, &self.members[&node].name)),
+        )
     }
 
     /// How many routers in `other_voters` share the zone of `node`.
@@ -249,7 +256,11 @@ impl<'a> Planner<'a> {
     }
 
     /// The voter swaps that improve the placement, each with its gain.
-    fn voter_swaps(&self, shard: ShardId, placed: &ShardReplicas) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
+    fn voter_swaps(
+        &self,
+        shard: ShardId,
+        placed: &ShardReplicas,
+    ) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
         let reachable = placed.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
         let pairs = reachable.flat_map(|out| self.candidates(&placed.voters).map(move |new| (out, new)));
         pairs.filter_map(move |(out, new)| {

@@ -203,7 +203,9 @@ impl MetaState {
 
     fn bootstrap(&mut self, cluster: ClusterId, generation: u64, shards: u32, mut bootstrap_node: RouterEntry) {
         bootstrap_node.info.node = BOOTSTRAP_NODE;
-        self.placement = (1..=shards).map(|group| Placement::with_single_voter(GroupId(group), generation, BOOTSTRAP_NODE)).collect();
+        self.placement = (1..=shards)
+            .map(|group| Placement::with_single_voter(GroupId(group), generation, BOOTSTRAP_NODE))
+            .collect();
         self.cluster = Some(cluster);
         self.bootstrap_generation = generation;
         self.last_group = shards;
@@ -218,7 +220,8 @@ impl MetaState {
         if entry.version < self.feature_level {
             return MetaOutcome::TooOld(self.feature_level);
         }
-        let has_same_name = |it: &&mut RouterEntry| it.info.name == entry.info.name && it.status != MemberStatus::Replaced;
+        let has_same_name =
+            |it: &&mut RouterEntry| it.info.name == entry.info.name && it.status != MemberStatus::Replaced;
         let known = self.routers.values_mut().find(has_same_name);
         let replaces = match known {
             Some(known) if known.disk == entry.disk => {
@@ -355,13 +358,21 @@ impl MetaState {
 impl Placement {
     /// The placement of a new group with a single voter.
     fn with_single_voter(group: GroupId, generation: u64, on: NodeId) -> Self {
-        Self { group, generation, voters: vec![on], next: Vec::new(), superseded_targets: Vec::new(), earlier_groups: Vec::new() }
+        Self {
+            group,
+            generation,
+            voters: vec![on],
+            next: Vec::new(),
+            superseded_targets: Vec::new(),
+            earlier_groups: Vec::new(),
+        }
     }
 
     /// The routers that have a replica: current voters, target voters, and the targets of superseded moves.
     pub fn holders(&self) -> impl Iterator<Item = NodeId> {
         let incoming = self.next.iter().filter(|node| !self.voters.contains(node));
-        let former = self.superseded_targets.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
+        let former =
+            self.superseded_targets.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
         self.voters.iter().chain(incoming).chain(former).copied()
     }
 }
@@ -383,7 +394,12 @@ pub(super) mod tests {
 
     pub(crate) fn bootstrapped() -> MetaState {
         let mut state = MetaState::default();
-        let bootstrap = MetaCommand::Bootstrap { cluster: ClusterId(9), generation: 6, shards: 4, bootstrap_node: router("sr-0", 1) };
+        let bootstrap = MetaCommand::Bootstrap {
+            cluster: ClusterId(9),
+            generation: 6,
+            shards: 4,
+            bootstrap_node: router("sr-0", 1),
+        };
         state.apply(2, bootstrap);
         state
     }
@@ -419,8 +435,12 @@ pub(super) mod tests {
     #[test]
     fn cluster_bootstraps_once_with_all_shards_on_the_first_router() {
         let mut state = bootstrapped();
-        let again =
-            MetaCommand::Bootstrap { cluster: ClusterId(10), generation: 7, shards: 8, bootstrap_node: router("other", 1) };
+        let again = MetaCommand::Bootstrap {
+            cluster: ClusterId(10),
+            generation: 7,
+            shards: 8,
+            bootstrap_node: router("other", 1),
+        };
         state.apply(3, again);
         assert_eq!((state.cluster(), state.shards()), (Some(ClusterId(9)), 4));
         assert_eq!(state.placement(ShardId(3)), Some(&Placement::with_single_voter(GroupId(4), 6, BOOTSTRAP_NODE)));

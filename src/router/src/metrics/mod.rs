@@ -48,8 +48,11 @@ pub struct BroadcastCopyCounter {
 impl BroadcastCopyCounter {
     /// Counts a stanza that is sent over the link, if it is a new broadcast message.
     pub fn count_sent(&self, stanza: &Arc<Envelope>) {
-        let fingerprint = Arc::as_ptr(stanza) as u64 ^ stanza.logged;
-        if stanza.to.is_none() && self.last.swap(fingerprint, Ordering::Relaxed) != fingerprint && is_broadcast_message(stanza) {
+        let fingerprint = Arc::as_ptr(stanza) as u64 ^ stanza.stored_id();
+        if stanza.to.is_none()
+            && self.last.swap(fingerprint, Ordering::Relaxed) != fingerprint
+            && is_broadcast_message(stanza)
+        {
             self.count.inc();
         }
     }
@@ -57,7 +60,9 @@ impl BroadcastCopyCounter {
 
 /// Whether this is a live groupchat message. Presence and the history sent to joining occupants do not count.
 fn is_broadcast_message(stanza: &Envelope) -> bool {
-    stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.logged > 0 && !stanza.flags.has(Flags::COPY)
+    stanza.kind == StanzaType::Message(MessageType::Groupchat)
+        && stanza.stored_id() > 0
+        && !stanza.flags.has(Flags::COPY)
 }
 
 /// The number of recipients of one stanza.

@@ -204,7 +204,9 @@ impl Database {
 
     #[cfg(test)]
     pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
-        [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots].iter().try_for_each(|area| self.keyspace(*area).rotate_memtable_and_wait())
+        [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots]
+            .iter()
+            .try_for_each(|area| self.keyspace(*area).rotate_memtable_and_wait())
     }
 
     fn keyspace(&self, keyspace: KeyspaceId) -> &Keyspace {

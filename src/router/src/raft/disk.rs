@@ -46,7 +46,8 @@ impl Disk {
         marks::refuse_if_damaged(directory)?;
         let (database, mark) = Database::open(directory).map_err(|error| error.into_open_error(directory))?;
         let (commands, queue) = mpsc::channel(QUEUE_CAPACITY);
-        let writer = Writer { database: database.clone(), mark: IntegrityMark { last_durable_batch: mark.batch, ..mark } };
+        let writer =
+            Writer { database: database.clone(), mark: IntegrityMark { last_durable_batch: mark.batch, ..mark } };
         let thread = std::thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || writer.run(queue, &on_failure))
@@ -178,7 +179,10 @@ impl GroupDisk {
 
     /// Reserves a slot in the queue, so that a write can be queued under a lock.
     pub(crate) async fn reserve(&self) -> io::Result<Reservation<'_>> {
-        Ok(Reservation { group: self.group, permit: self.commands.reserve().await.map_err(|_| writer_stopped_error())? })
+        Ok(Reservation {
+            group: self.group,
+            permit: self.commands.reserve().await.map_err(|_| writer_stopped_error())?,
+        })
     }
 }
 

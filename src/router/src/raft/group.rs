@@ -20,7 +20,7 @@ use vesta_wire::{NodeId, Term};
 
 use super::convert;
 use super::failure::FailureHandler;
-use super::leadership::{TransferTerm, Leadership, LeadershipObserver};
+use super::leadership::{Leadership, LeadershipObserver, TransferTerm};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::network::Network;
@@ -120,8 +120,11 @@ impl<M: Machine> Group<M> {
 
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let transfer_term = TransferTerm::default();
-        let observer =
-            LeadershipObserver { metrics: raft.metrics(), lease: settings.lease(), transfer_term: transfer_term.clone() };
+        let observer = LeadershipObserver {
+            metrics: raft.metrics(),
+            lease: settings.lease(),
+            transfer_term: transfer_term.clone(),
+        };
         let (leadership_sender, leadership) = watch::channel(Leadership::default());
         let failed = move |error: &str| on_failure(&format!("group {}: {error}", id.0));
         tasks.spawn(observer.clone().run(leadership_sender, stop.clone(), failed));
@@ -353,7 +356,10 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
         let current_vote = self.metrics().vote;
         let is_other_candidate = followed_leader(&current_vote).is_some_and(|leader| leader != request.vote.node.0);
-        if is_other_candidate && !request.leader_transfer && self.inner.last_contact.is_within(self.inner.settings.lease()) {
+        if is_other_candidate
+            && !request.leader_transfer
+            && self.inner.last_contact.is_within(self.inner.settings.lease())
+        {
             let last = self.inner.raft.data_metrics().borrow_watched().last_log.as_ref().map(convert::log_id_to_wire);
             return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last });
         }

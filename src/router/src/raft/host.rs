@@ -19,7 +19,7 @@ use vesta_wire::raft::{
 use super::database::StoredGroup;
 use super::disk::{Disk, GroupDisk};
 use super::failure::{FailureHandler, OpenError};
-use super::group::{AnyReplica, Group, StartParams, StartError};
+use super::group::{AnyReplica, Group, StartError, StartParams};
 use super::log::{LogStore, commands_of};
 use super::machine::{Machine, Replica, StateMachine};
 use super::pacer::Pacer;

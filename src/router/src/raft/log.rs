@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::codec;
 use super::database::StoredGroup;
-use super::disk::{Change, Waiter, GroupDisk};
+use super::disk::{Change, GroupDisk, Waiter};
 use super::types::{Entry, LogId, Types, Vote};
 
 /// The log of one group, for openraft. Clones share it.

@@ -54,7 +54,8 @@ pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
 pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
     let bytes = bytes.strip_prefix(MAGIC)?.get(..LENGTH - MAGIC.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();
-    let [batch, last_durable_batch, digest, _] = numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
+    let [batch, last_durable_batch, digest, _] =
+        numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
     else {
         return None;
     };

@@ -34,7 +34,8 @@ impl<M: Machine> Group<M> {
     /// Writes the first membership into an empty log, all of `members` as voters, and asks for votes. The first members of a
     /// group may all do so, with the same list. Returns false, and does nothing, if the group has a membership already.
     pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, ChangeError> {
-        let nodes: BTreeMap<_, _> = members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
+        let nodes: BTreeMap<_, _> =
+            members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
         match self.inner.raft.initialize(nodes).await {
             Ok(()) => Ok(true),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(false),
@@ -66,7 +67,9 @@ impl<M: Machine> Group<M> {
         let stays = wanted.contains(&own.0);
         if !stays {
             let present = self.status().voters;
-            if let Some(successor) = self.most_recent_responder(present.into_iter().filter(|node| wanted.contains(&node.0))) {
+            if let Some(successor) =
+                self.most_recent_responder(present.into_iter().filter(|node| wanted.contains(&node.0)))
+            {
                 self.transfer_leadership(successor, before_transfer).await?;
                 return Err(ChangeError::NotLeader(Some(successor)));
             }
@@ -95,7 +98,8 @@ impl<M: Machine> Group<M> {
     async fn add_learners(&self, routers: impl Iterator<Item = &RouterInfo>) -> Result<(), ChangeError> {
         let members = self.membership().members;
         let missing = routers.filter(|router| members.iter().all(|member| member.node != router.node));
-        let missing: BTreeMap<_, _> = missing.map(|router| (router.node.0, convert::member_from_router(router))).collect();
+        let missing: BTreeMap<_, _> =
+            missing.map(|router| (router.node.0, convert::member_from_router(router))).collect();
         if missing.is_empty() { Ok(()) } else { self.change(ChangeMembers::AddNodes(missing)).await }
     }
 
@@ -160,7 +164,8 @@ impl<M: Machine> Group<M> {
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
         let (refused, started) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
-        let has_answered = |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::instant() - started);
+        let has_answered =
+            |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::instant() - started);
         self.wait_until(time_limit, |metrics| has_answered(metrics) && is_nearly_caught_up(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");
         self.inner.transfer_term.begin(metrics.current_term);

@@ -32,7 +32,13 @@ struct State {
 impl Pacer {
     pub(crate) fn new() -> Self {
         let now = Instant::now();
-        Self { state: Arc::new(Mutex::new(State { first_tick: now, in_flight: 0, load: LoadDetector::new(BUSY_RATE, now) })) }
+        Self {
+            state: Arc::new(Mutex::new(State {
+                first_tick: now,
+                in_flight: 0,
+                load: LoadDetector::new(BUSY_RATE, now),
+            })),
+        }
     }
 
     pub(crate) fn is_busy(&self) -> bool {

@@ -119,7 +119,10 @@ impl Entry {
     }
 }
 
-fn send_replies(proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>, outcome: Result<Vec<Bytes>, ProposeError>) {
+fn send_replies(
+    proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
+    outcome: Result<Vec<Bytes>, ProposeError>,
+) {
     let mut replies = outcome.map(VecDeque::from);
     for proposer in proposers {
         let reply = match &mut replies {

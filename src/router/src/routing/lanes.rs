@@ -12,9 +12,9 @@ use vesta_telemetry::QueueLevel;
 use vesta_wire::ShardId;
 use vesta_xmpp::Jid;
 
-use super::lane::{Lane, Destination};
+use super::lane::{Destination, Lane};
 use super::queued::{Forward, QueuedForward};
-use super::{AckGuard, RoutedStanza, LocalLeader};
+use super::{AckGuard, LocalLeader, RoutedStanza};
 use crate::metrics::queues;
 
 /// The limit for all lanes together (P7). Further stanzas are bounced.
@@ -85,7 +85,10 @@ impl Lanes {
 
     /// The fill levels of the pending stanzas and of the deferred presence probes.
     pub fn levels(&self) -> (QueueLevel, QueueLevel) {
-        (QueueLevel::of(self.total.load(Ordering::Relaxed), PENDING_MAX), QueueLevel::of(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD))
+        (
+            QueueLevel::of(self.total.load(Ordering::Relaxed), PENDING_MAX),
+            QueueLevel::of(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
+        )
     }
 
     pub fn is_congested(&self) -> bool {
@@ -152,10 +155,16 @@ impl Lanes {
         })
     }
 
-    fn send_local(self: &Arc<Self>, leader: &dyn LocalLeader, lane: &mut Lane<QueuedForward>, pending: QueuedForward) -> Forward {
+    fn send_local(
+        self: &Arc<Self>,
+        leader: &dyn LocalLeader,
+        lane: &mut Lane<QueuedForward>,
+        pending: QueuedForward,
+    ) -> Forward {
         let number = FIRST_LOCAL_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_non_blocking) = (Arc::downgrade(self), leader.shard_and_term().0, AtomicBool::new(false));
-        let guard = AckGuard::of_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
+        let guard =
+            AckGuard::of_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
         let forward = pending.for_leader(guard);
         lane.mark_sent(local_destination(leader), number, pending.mark_sent());
         forward
@@ -170,7 +179,8 @@ impl Lanes {
 
     /// Drops the matching queued stanzas without completing their guards.
     pub fn discard(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
-        let predicate = |pending: &QueuedForward| matches!(&pending.forward, Forward::Single(arrived) if predicate(arrived));
+        let predicate =
+            |pending: &QueuedForward| matches!(&pending.forward, Forward::Single(arrived) if predicate(arrived));
         // Repeat until none match, because dropping a guard can requeue the stanza that caused the dropped one.
         while self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate))).count() > 0 {}
     }

@@ -92,7 +92,8 @@ impl RouterCore {
     /// # Errors
     /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
     pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
-        let is_accepted = self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
+        let is_accepted =
+            self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
         is_accepted.then_some(Outcome::Done).ok_or(AdministrationError::NoLeader)
     }
 }

@@ -549,7 +549,8 @@ mod tests {
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
         for (receipt, refused, is_all_taken) in receipts {
             assert!(link.try_deliver(message(), &AckGuard::none()));
-            let (all_taken, _) = tokio::join!(link.wait_for_receipts(), async { link.handle_receipt(receipt, refused) });
+            let (all_taken, _) =
+                tokio::join!(link.wait_for_receipts(), async { link.handle_receipt(receipt, refused) });
             assert_eq!(all_taken, is_all_taken, "{receipt}");
         }
     }

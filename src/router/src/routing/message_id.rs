@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vesta_wire::high_water::BroadcastEntry;
-use vesta_xmpp::{Envelope, Flags, DedupKey};
+use vesta_xmpp::{DedupKey, Envelope, Flags};
 
 #[derive(Clone, Copy, Debug)]
 pub enum MessageId {
@@ -29,7 +29,9 @@ impl MessageId {
             Self::Stored(entry) => stanza.account_stored_id() == entry,
             Self::Unstored(dedup_key) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(dedup_key)),
             // Compare the stored id first, because comparing the source requires computing a hash.
-            Self::Broadcast(entry) => stanza.logged == entry.stored_id && BroadcastEntry::of(stanza) == Some(entry),
+            Self::Broadcast(entry) => {
+                stanza.stored_id() == entry.stored_id && BroadcastEntry::of(stanza) == Some(entry)
+            }
         }
     }
 }
@@ -37,7 +39,7 @@ impl MessageId {
 /// Marks a stanza as a possible duplicate.
 pub fn with_duplicate_flag(mut stanza: Arc<Envelope>) -> Arc<Envelope> {
     // Only stored messages need the flag: the deduplication key of an unstored one is always checked.
-    if stanza.logged > 0 && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
+    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
         Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_DELIVERED);
     }
     stanza

@@ -22,10 +22,10 @@ mod message_id;
 pub mod queued;
 mod stanzas;
 
-pub use self::ack_guard::{AckGuard, RoutedStanza, FrameOwner};
+pub use self::ack_guard::{AckGuard, FrameOwner, RoutedStanza};
 pub use self::broadcast::Broadcast;
 pub(crate) use self::core::TEMPORARY_AUTH_FAILURE;
-pub use self::core::{Dialers, RouterParts, RouterCore};
+pub use self::core::{Dialers, RouterCore, RouterParts};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
 pub use self::message_id::{MessageId, with_duplicate_flag};
 pub use self::queued::Forward;

@@ -7,7 +7,7 @@ use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
 
 use super::lane::Lane;
-use super::{AckGuard, RoutedStanza, Broadcast, RouterCore};
+use super::{AckGuard, Broadcast, RoutedStanza, RouterCore};
 use crate::clock;
 
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
@@ -171,7 +171,11 @@ mod tests {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        QueuedForward::new(Forward::Single(RoutedStanza { stanza: Arc::new(stanza), ingress: None, guard: AckGuard::none() }))
+        QueuedForward::new(Forward::Single(RoutedStanza {
+            stanza: Arc::new(stanza),
+            ingress: None,
+            guard: AckGuard::none(),
+        }))
     }
 
     fn ids(pending: Vec<QueuedForward>) -> Vec<String> {

@@ -8,9 +8,9 @@ use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Envelope, Flags, Jid, DedupKey, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
-use super::{AckGuard, RoutedStanza, Broadcast, Forward, MessageId, RouterCore, with_duplicate_flag};
+use super::{AckGuard, Broadcast, Forward, MessageId, RoutedStanza, RouterCore, with_duplicate_flag};
 
 impl RouterCore {
     /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
@@ -46,7 +46,8 @@ impl RouterCore {
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
         let Some(leader) = leader else { return self.forward(shard, forward) };
         // A single process never has to forward.
-        let forward = if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
+        let forward =
+            if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
         match forward {
             Ok(forward) => drop(leader.submit_forward(forward)),
             Err(forward) => self.forward(shard, forward),
@@ -101,7 +102,14 @@ impl RouterCore {
             // A missed broadcast is in its source's archive.
             Some(_) if MessageId::of_account_message(&stanza).is_none() => guard.done(),
             Some(ingress) => {
-                self.forward(shard, Forward::Single(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: Some(ingress), guard }));
+                self.forward(
+                    shard,
+                    Forward::Single(RoutedStanza {
+                        stanza: with_duplicate_flag(stanza),
+                        ingress: Some(ingress),
+                        guard,
+                    }),
+                );
             }
             None => {}
         }

@@ -193,7 +193,13 @@ impl Phone {
 async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
     let it = Phone::with_negative_priority().await;
     // The store now refuses the leader's writes.
-    let fence = it.world.router(ROUTER_NAMES[1]).active_shard_leader(shard(&it.recipient)).expect("it leads the shard").state.fence;
+    let fence = it
+        .world
+        .router(ROUTER_NAMES[1])
+        .active_shard_leader(shard(&it.recipient))
+        .expect("it leads the shard")
+        .state
+        .fence;
     let successor = Fence { term: fence.term + 1, ..fence };
     it.world.store.log_state(successor, &it.recipient, 1).await.expect("it has a successor");
     it.assert_flush_survives_leader_kill().await;

@@ -10,9 +10,9 @@ use vesta_xmpp::sasl::Question;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
 
-use super::user_pair::UserPair;
 use super::manager::{Manager, chat, to_xml};
-use super::world::{ROUTER_NAMES, SHARDS, World, shard, eventually};
+use super::user_pair::UserPair;
+use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
 use crate::cluster::shards::{change_shard, hand_over, set_active};
 
 fn ids(count: usize) -> Vec<String> {
@@ -65,7 +65,8 @@ async fn unaccepted_stanzas_arrive_in_order_when_recipient_leader_is_killed() {
 /// P3: leaderships are transferred back and forth while stanzas are in flight.
 #[tokio::test(start_paused = true)]
 async fn order_is_kept_during_leadership_transfers() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let ids = ids(90);
     for (round, part) in ids.chunks(30).enumerate() {
         let leader = eventually("a leader", manager.wait_for_new_leader(shard(&recipient), "")).await;
@@ -128,7 +129,8 @@ async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
 /// A rolling upgrade: the stopping router first transfers all its leaderships.
 #[tokio::test(start_paused = true)]
 async fn graceful_router_shutdown_loses_no_stanzas() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let ids = ids(60);
     for id in &ids[..30] {
         manager.send_xml(sender_session, &chat(&recipient, id));
@@ -181,13 +183,16 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
 /// until a quorum is back under any leader.
 #[tokio::test(start_paused = true)]
 async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
     for name in &ROUTER_NAMES[1..] {
         world.network.partition(name);
     }
     eventually("verona learns that it is alone", async {
-        while verona.active_shard_leader(shard(&sender)).is_some() || verona.active_shard_leader(shard(&recipient)).is_some() {
+        while verona.active_shard_leader(shard(&sender)).is_some()
+            || verona.active_shard_leader(shard(&recipient)).is_some()
+        {
             manager.process_frames_until_idle(Duration::from_millis(100)).await;
         }
     })
@@ -221,9 +226,12 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
 /// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again, after later stanzas.
 #[tokio::test(start_paused = true)]
 async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let set_leading = |account: &BareJid, is_active| set_active(&verona, &verona.any_shard_leader(shard(account)).expect("it leads"), is_active);
+    let set_leading = |account: &BareJid, is_active| {
+        set_active(&verona, &verona.any_shard_leader(shard(account)).expect("it leads"), is_active)
+    };
     set_leading(&recipient, false);
     manager.send_xml(sender_session, &chat(&recipient, "1"));
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
@@ -415,7 +423,10 @@ async fn next_leader_does_not_duplicate_a_delivered_message() {
     assert_eq!(first.unaccepted(sender_session), 1, "the receipt is withheld");
 
     world.kill(ROUTER_NAMES[0]);
-    let (_, ()) = tokio::join!(second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]), first.wait_all_accepted(sender_session));
+    let (_, ()) = tokio::join!(
+        second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]),
+        first.wait_all_accepted(sender_session)
+    );
     second.assert_no_stanzas(recipient_session).await;
 }
 
@@ -431,7 +442,10 @@ async fn deposed_partitioned_leader_does_not_duplicate_a_delivered_message() {
 
     let verona = world.router(ROUTER_NAMES[0]);
     world.network.partition(ROUTER_NAMES[0]);
-    let (_, ()) = tokio::join!(second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]), first.wait_all_accepted(sender_session));
+    let (_, ()) = tokio::join!(
+        second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]),
+        first.wait_all_accepted(sender_session)
+    );
     world.network.heal(ROUTER_NAMES[0]);
     while verona.active_shard_leader(shard(&recipient)).is_some() {
         second.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -491,7 +505,8 @@ async fn permanently_lost_manager_does_not_block_senders() {
     first.wait_all_accepted(sender_session).await;
     first.send_xml(sender_session, &chat(&recipient, "log-2"));
     first.wait_all_accepted(sender_session).await;
-    let (session, _) = first.resume(&recipient, recipient_session.number, Digest([7; 32]), 0).await.expect("it is there");
+    let (session, _) =
+        first.resume(&recipient, recipient_session.number, Digest([7; 32]), 0).await.expect("it is there");
     assert_eq!(first.next_ids(session, 2).await, ["log-1", "log-2"]);
     first.assert_no_stanzas(session).await;
 }
@@ -537,7 +552,10 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
     first.send_xml(sender_session, &chat(&recipient, "last"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
     let asked = change_shard(&router, ShardChange { shard: led.shard, voters, leader });
-    assert!(tokio::time::timeout(Duration::from_millis(50), asked).await.is_err(), "the transfer waits for pending receipts");
+    assert!(
+        tokio::time::timeout(Duration::from_millis(50), asked).await.is_err(),
+        "the transfer waits for pending receipts"
+    );
     second.set_drop_deliveries(false);
     second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[1]).await;
     first.send_xml(sender_session, &chat(&recipient, "next"));

@@ -12,7 +12,7 @@ use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, StanzaType};
 
 use super::manager::Manager;
-use super::world::{ROUTER_NAMES, SHARDS, World, shard, eventually};
+use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
 use crate::routing::lanes::PENDING_MAX;
 use crate::routing::queued::Forward;
 use crate::routing::{AckGuard, RoutedStanza};
@@ -41,7 +41,8 @@ impl FakeRouter {
         let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, part: 0 });
         let shard = shard(&self.recipient);
         let (stanza, recipients, term) = (Arc::new(stanza), Vec::new(), Term(0));
-        let frame = ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE };
+        let frame =
+            ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE };
         self.link.sender.send(frame).await.expect("the link is up");
     }
 
@@ -209,7 +210,10 @@ async fn request_is_answered_after_its_effects_reach_other_shards() {
     let padua = world.router(ROUTER_NAMES[1]);
     padua.set_leader_active(shard(&contact), false);
     let item = format!("<item jid='{contact}' subscription='remove'/>");
-    manager.send_xml(owner_session, &format!("<iq type='set' id='remove'><query xmlns='jabber:iq:roster'>{item}</query></iq>"));
+    manager.send_xml(
+        owner_session,
+        &format!("<iq type='set' id='remove'><query xmlns='jabber:iq:roster'>{item}</query></iq>"),
+    );
     manager.assert_no_stanzas(owner_session).await;
     padua.set_leader_active(shard(&contact), true);
     let is_unsubscribe = |stanza: &Envelope| stanza.kind == StanzaType::Presence(PresenceType::Unsubscribe);

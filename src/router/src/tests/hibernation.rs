@@ -43,7 +43,8 @@ impl PushFixture {
         let (mut phone_manager, mut manager) =
             (Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await);
         let (juliet, romeo) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
-        let (phone, romeo) = (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
+        let (phone, romeo) =
+            (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
         phone_manager.send_xml(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
         for room in [room("busy"), room("quiet")] {
@@ -99,7 +100,9 @@ async fn sleeping_phone_is_pushed_and_resumes_after_a_handover() {
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
 
     let leading = it.world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&it.juliet)).expect("the leader");
-    it.manager.process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading)).await;
+    it.manager
+        .process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading))
+        .await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.assert_pushed("last").await;
     assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "chat", "last"]);

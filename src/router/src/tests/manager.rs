@@ -16,13 +16,13 @@ use vesta_wire::attach::{
     BoundSession, Digest, EndReason, Inbound, Leader, RequestId, Resumable, ResumedSession, ToManager, ToRouter,
     VERSION,
 };
-use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
+use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaType, ns};
 
-use super::world::{EXTRA_ROUTERS, ROUTER_NAMES, SHARDS, Network, World, shard, eventually};
+use super::world::{EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARDS, World, eventually, shard};
 
 /// A connection manager, linked to every router.
 pub(super) struct Manager {

@@ -5,10 +5,10 @@ use vesta_engine::store::Fence;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::user_pair::UserPair;
 use super::manager::{Manager, chat, to_xml};
 use super::module::PANIC_MESSAGE_ID;
-use super::world::{ROUTER_NAMES, World, shard, eventually};
+use super::user_pair::UserPair;
+use super::world::{ROUTER_NAMES, World, eventually, shard};
 use crate::cluster::shards::hand_over_shard;
 
 fn ids(count: usize) -> Vec<String> {
@@ -47,7 +47,8 @@ async fn a_message_is_accepted_when_it_is_durable() {
 /// P1: a message that can't be stored is not delivered and bounces to its sender. The frame is then complete.
 #[tokio::test(start_paused = true)]
 async fn message_that_cannot_be_stored_bounces() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     manager.send_xml(sender_session, &chat(&recipient, "log-0"));
     assert_eq!(manager.next_ids(recipient_session, 1).await, ["log-0"]);
     world.store.set_unavailable(true);
@@ -64,7 +65,8 @@ async fn message_that_cannot_be_stored_bounces() {
 /// are not durable yet.
 #[tokio::test(start_paused = true)]
 async fn sender_leader_failure_during_write_stores_and_delivers_once() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let ids = ids(20);
     world.store.hold();
     for id in &ids {
@@ -85,7 +87,8 @@ async fn sender_leader_failure_during_write_stores_and_delivers_once() {
 /// P2, P3: the pending writes of the recipient's leader are fenced. The next leader stores and delivers the messages.
 #[tokio::test(start_paused = true)]
 async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let ids = ids(20);
     world.store.hold();
     for id in &ids {
@@ -105,7 +108,8 @@ async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
 /// P3: while the store is slow, the recipient's shard moves its leadership to another router and the sender's shard stays.
 #[tokio::test(start_paused = true)]
 async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let ids = ids(30);
     world.store.hold();
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
@@ -127,7 +131,8 @@ async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
 /// P3: the leadership returns to the router whose writes are still pending.
 #[tokio::test(start_paused = true)]
 async fn pending_writes_are_not_reordered_when_their_router_regains_leadership() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let ids = ids(20);
     world.store.hold();
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
@@ -138,7 +143,10 @@ async fn pending_writes_are_not_reordered_when_their_router_regains_leadership()
     let other = manager.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
     let led = world.router(other).active_shard_leader(shard(&recipient)).expect("it leads the shard");
     manager
-        .process_frames_during("the first leader", led.state.group.transfer_leadership(verona.node(), std::future::ready(())))
+        .process_frames_during(
+            "the first leader",
+            led.state.group.transfer_leadership(verona.node(), std::future::ready(())),
+        )
         .await
         .expect("it takes over");
     manager.wait_for_new_leader(shard(&recipient), other).await;
@@ -153,7 +161,8 @@ async fn pending_writes_are_not_reordered_when_their_router_regains_leadership()
 /// P3: a leader that learns of its successor only from the store does not answer in the successor's place.
 #[tokio::test(start_paused = true)]
 async fn message_to_a_fenced_leader_waits_for_the_next_leader() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_manager(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_manager(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
     let fence = verona.active_shard_leader(shard(&recipient)).expect("it leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
@@ -172,7 +181,8 @@ async fn message_to_a_fenced_leader_waits_for_the_next_leader() {
 /// P2: the next leader deduplicates against the durable messages.
 #[tokio::test(start_paused = true)]
 async fn next_leader_deduplicates_messages_stored_by_the_previous_one() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let message =
         chat(&recipient, "log-1").replace("</message>", "<origin-id xmlns='urn:xmpp:sid:0' id='o'/></message>");
     manager.send_xml(sender_session, &message);
@@ -189,7 +199,8 @@ async fn next_leader_deduplicates_messages_stored_by_the_previous_one() {
 /// A bug in the processing after a message is stored is reported to the sender, and affects no other event.
 #[tokio::test(start_paused = true)]
 async fn bug_after_storing_a_message_affects_no_other_event() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     world.store.hold();
     for id in [PANIC_MESSAGE_ID, "log-1", "log-2"] {
         manager.send_xml(sender_session, &chat(&recipient, id));

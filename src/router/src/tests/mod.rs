@@ -15,7 +15,7 @@
 //! | `failover` | leaders that are killed, transfer leadership, or lose their quorum |
 //! | `scaling` | routers that join, leave, lose their disks, and shards that lose their voters |
 //! | `message_store` | stored messages, which are accepted when they are durable |
-//! | `unlogged` | unstored messages, which are accepted when a second node has them |
+//! | `unstored` | unstored messages, which are accepted when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
 //! | [`simulation`] | everything together under a seed, with the real connection managers, checked by the ledger |
 //! | `rooms` | rooms whose leaders change while all occupants send messages |
@@ -25,15 +25,14 @@
 //! The tests use tokio's paused clock, which advances when all tasks are idle, so no test really sleeps. A wait for an event that never
 //! happens fails after a few simulated minutes.
 
-mod detached_sessions;
 mod calls;
-mod user_pair;
 mod delivery;
+mod detached_sessions;
 mod failover;
 mod forwarding;
 mod hibernation;
-mod message_store;
 mod manager;
+mod message_store;
 mod module;
 mod module_api;
 mod regressions;
@@ -43,4 +42,5 @@ mod scaling;
 mod sessions;
 mod simulation;
 mod unstored;
+mod user_pair;
 mod world;

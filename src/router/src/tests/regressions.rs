@@ -33,10 +33,12 @@ struct RoomFixture {
 
 impl RoomFixture {
     async fn new() -> Self {
-        let world = World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
+        let world =
+            World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
         let accounts = world.accounts_at(ROUTER_NAMES[0]).await;
-        let (owner, guest) = (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
+        let (owner, guest) =
+            (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
         let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
         let room = (0..).map(room).find(|room| shard(room) != guest.shard).expect("a room in another shard");
         join_room(&mut manager, owner, &room).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vesta_engine::SessionKey;
 use vesta_wire::SessionId;
 use vesta_wire::attach::Digest;
-use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
+use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, PresenceType, StanzaType};
@@ -241,7 +241,11 @@ async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
         second.wait_all_accepted(contact).await;
     }
     assert!(started.elapsed() < Duration::from_secs(10));
-    assert_eq!(second.resume(&juliet, session.number, DIGEST, 0).await, Ok((session, 1)), "the handled count covers her one stanza");
+    assert_eq!(
+        second.resume(&juliet, session.number, DIGEST, 0).await,
+        Ok((session, 1)),
+        "the handled count covers her one stanza"
+    );
     assert_eq!(second.next_ids(session, 4).await, ["log-2", "log-3", "log-4", "log-5"]);
 }
 
@@ -281,7 +285,9 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
         for _ in 0..handovers {
             let name = it.world.leader(shard).expect("a leader");
             let leading = it.world.router(name).active_shard_leader(shard).expect("the leader");
-            it.second.process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading)).await;
+            it.second
+                .process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading))
+                .await;
             it.second.wait_for_new_leader(shard, name).await;
         }
         drop(it.first);

@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaTy
 
 use super::manager::{Manager, to_xml};
 use super::resumption::DIGEST;
-use super::world::{ROUTER_NAMES, SHARDS, World, shard, eventually};
+use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
 use crate::cluster::shards::{hand_over, set_active};
 
 /// A room with one occupant per test account, spread over two connection managers.
@@ -146,7 +146,8 @@ impl RoomFixture {
         let received = first.expect("there are occupants");
         for (number, (.., sent)) in self.occupants.iter().enumerate() {
             let prefix = format!("{number}-");
-            let own: Vec<_> = received.iter().filter_map(|id| id.strip_prefix(&prefix)?.parse::<usize>().ok()).collect();
+            let own: Vec<_> =
+                received.iter().filter_map(|id| id.strip_prefix(&prefix)?.parse::<usize>().ok()).collect();
             assert_eq!(own, (0..*sent).collect::<Vec<_>>(), "of occupant {number}");
         }
     }
@@ -309,7 +310,10 @@ async fn room_message_crosses_each_link_once() {
         fixture.settle().await;
         // Copies are counted by the stanza's memory address, so two stanzas may be counted as one.
         let fan_out_copies = fixture.fan_out_copies() - before;
-        assert!((1..=messages * link_count).contains(&fan_out_copies), "{fan_out_copies} copies of {messages} went over {link_count} links");
+        assert!(
+            (1..=messages * link_count).contains(&fan_out_copies),
+            "{fan_out_copies} copies of {messages} went over {link_count} links"
+        );
     }
 }
 
@@ -362,7 +366,10 @@ async fn occupied_temporary_room_survives_a_leader_change() {
     fixture.world.kill(ROUTER_NAMES[0]);
     let [one, other] = &mut fixture.managers;
     let one_minute = || tokio::time::sleep(Duration::from_secs(60));
-    tokio::join!(one.process_frames_during("a while", one_minute()), other.process_frames_during("a while", one_minute()));
+    tokio::join!(
+        one.process_frames_during("a while", one_minute()),
+        other.process_frames_during("a while", one_minute())
+    );
     fixture.send_from_all(1);
     fixture.assert_delivered().await;
 }
@@ -379,7 +386,8 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
     tokio::join!(fixture.settle(), third.process_frames_until_idle(Duration::from_secs(1)));
     // From here on, the third manager reads no frames.
     let (at, speaker, _) = fixture.occupants[2];
-    fixture.managers[at].send_xml(speaker, &format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room));
+    fixture.managers[at]
+        .send_xml(speaker, &format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room));
     fixture.settle().await;
     fixture.world.kill(ROUTER_NAMES[0]);
     fixture.managers[at].wait_for_new_leader(shard(&fixture.room), ROUTER_NAMES[0]).await;

@@ -10,9 +10,9 @@ use vesta_wire::{NodeId, ShardId};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
 
-use super::user_pair::UserPair;
 use super::manager::{Manager, chat};
-use super::world::{EXTRA_ROUTERS, ROUTER_NAMES, SHARDS, World, decommission, shard, eventually};
+use super::user_pair::UserPair;
+use super::world::{EXTRA_ROUTERS, ROUTER_NAMES, SHARDS, World, decommission, eventually, shard};
 use crate::Acceptor;
 use crate::meta::plan::REPLICAS;
 use crate::meta::propose;
@@ -42,7 +42,8 @@ fn account_in_shard(wanted: u32) -> BareJid {
 /// P1, P2, P3, P5: rebalancing is invisible to clients.
 #[tokio::test(start_paused = true)]
 async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = UserPair::on_one_router(ROUTER_NAMES[0]).await;
+    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+        UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let mut sent = 0;
     let mut send_next = |manager: &mut Manager| {
         sent += 1;
@@ -83,7 +84,8 @@ async fn router_rediscovers_a_leader_without_an_election() {
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = world.router(ROUTER_NAMES[0]);
-    let remote_shard = (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("it does not hold all");
+    let remote_shard =
+        (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("it does not hold all");
     let leader = router.leader(remote_shard);
     router.forget_leader(leader.node.expect("it is known"));
     assert!(!world.is_settled());
@@ -156,7 +158,8 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
     world.subscribe_mutually(&sender, &recipient).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sending, receiving) = (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
+    let (sending, receiving) =
+        (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
     // Drain their presence stanzas.
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     drop((manager.take_inbox(sending), manager.take_inbox(receiving)));
@@ -195,9 +198,11 @@ async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
     world.subscribe_mutually(&juliet, &romeo).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (balcony, orchard) = (manager.bind_available(&juliet, "balcony").await, manager.bind_available(&romeo, "orchard").await);
+    let (balcony, orchard) =
+        (manager.bind_available(&juliet, "balcony").await, manager.bind_available(&romeo, "orchard").await);
     recover_without_replica(&world, balcony.shard).await;
-    let unavailable = manager.receive_until(orchard, |it| it.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
+    let unavailable =
+        manager.receive_until(orchard, |it| it.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
     assert_eq!(unavailable.from.map(|from| from.to_string()), Some(manager.jid(balcony).to_string()));
     assert_eq!(manager.wait_closed(balcony).await, StreamCondition::Reset);
 }
@@ -211,7 +216,8 @@ async fn cluster_with_disks() -> UserPair {
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
     world.subscribe_mutually(&sender, &recipient).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sender_session, recipient_session) = (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
+    let (sender_session, recipient_session) =
+        (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     UserPair { world, manager, sender, sender_session, recipient, recipient_session }
 }

@@ -19,7 +19,7 @@ use super::world::{ROUTER_NAMES, World, shard};
 use crate::administration::RouterAdministration;
 use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::delivery::{Arrival, STANZAS_MAX, Unconfirmed};
-use crate::shard::leader::{ShardLeader, QUEUED_MAX, Work};
+use crate::shard::leader::{QUEUED_MAX, ShardLeader, Work};
 use crate::shard::state::Command;
 
 const VERONA: &str = ROUTER_NAMES[0];
@@ -186,7 +186,8 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let guard = first_frame_guard(&verona.active_shard_leader(sending.shard).expect("it leads"), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
-    let private_message = private_message.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
+    let private_message =
+        private_message.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
     verona.route(RoutedStanza { stanza: Arc::new(private_message), ingress: None, guard });
     manager.assert_no_stanzas(sending).await;
 }
@@ -352,7 +353,11 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     let key = SessionKey { number: session.number, epoch: 1 };
     let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_holders)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
-        Unconfirmed { stanza: Arc::new(Envelope { id: Some(id.into()), ..message }), guard: AckGuard::none(), other_holders }
+        Unconfirmed {
+            stanza: Arc::new(Envelope { id: Some(id.into()), ..message }),
+            guard: AckGuard::none(),
+            other_holders,
+        }
     });
     let ended = leading.state.session(key).expect("it is bound");
     leading.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });

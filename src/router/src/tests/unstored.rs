@@ -5,8 +5,8 @@ use std::time::Duration;
 use vesta_wire::SessionId;
 use vesta_wire::attach::Digest;
 
-use super::user_pair::UserPair;
 use super::manager::{Manager, chat};
+use super::user_pair::UserPair;
 use super::world::{ROUTER_NAMES, World, eventually};
 
 const DIGEST: Digest = Digest([7; 32]);
@@ -21,7 +21,8 @@ async fn set_up() -> (UserPair, Manager) {
 
 #[tokio::test(start_paused = true)]
 async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failover() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) = set_up().await;
+    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up().await;
     second.withhold_receipts();
     first.send_xml(sender_session, &chat(&recipient, "has come"));
     assert_eq!(second.next_ids(recipient_session, 1).await, ["has come"]);
@@ -41,7 +42,8 @@ async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failove
 
 #[tokio::test(start_paused = true)]
 async fn message_resent_in_another_session_is_deduplicated_after_failover() {
-    let (UserPair { world, manager: mut first, sender, sender_session, recipient, recipient_session }, mut second) = set_up().await;
+    let (UserPair { world, manager: mut first, sender, sender_session, recipient, recipient_session }, mut second) =
+        set_up().await;
     let content = "<body>Hist!</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
     let message = format!("<message type='chat' id='1' to='{recipient}'>{content}</message>");
     first.send_xml(sender_session, &message);
@@ -56,7 +58,8 @@ async fn message_resent_in_another_session_is_deduplicated_after_failover() {
 
 #[tokio::test(start_paused = true)]
 async fn message_acked_after_losing_the_recipient_manager_survives_leader_failure() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) = set_up().await;
+    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up().await;
     second.enable_resumption(recipient_session, DIGEST).await;
     drop(second);
     for id in ["1", "log-2", "3"] {
@@ -79,7 +82,8 @@ async fn message_acked_after_losing_the_recipient_manager_survives_leader_failur
 
 #[tokio::test(start_paused = true)]
 async fn message_in_transit_during_resumption_on_another_manager_survives_failover() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) = set_up().await;
+    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up().await;
     second.enable_resumption(recipient_session, DIGEST).await;
     first.send_xml(sender_session, &chat(&recipient, "1"));
     tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
@@ -97,7 +101,8 @@ async fn message_in_transit_during_resumption_on_another_manager_survives_failov
 /// then starts another session and gets a second message before the old leader returns. Returns the ids of the errors that the sender
 /// gets.
 async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) = set_up().await;
+    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up().await;
     second.enable_resumption(recipient_session, DIGEST).await;
     first.send_xml(sender_session, &chat(&recipient, "1"));
     tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));

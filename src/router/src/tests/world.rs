@@ -41,7 +41,7 @@ use crate::cluster::shards::hand_over;
 use crate::meta::plan;
 use crate::raft::simulated::DiskImage;
 use crate::raft::{RaftHost, RaftSettings};
-use crate::{Acceptor, Dialers, LogLocation, RouterParts, Router, RouterConfig, RouterMetrics};
+use crate::{Acceptor, Dialers, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
 
 /// The only virtual host.
 pub(super) const HOST: &str = "example.com";
@@ -172,7 +172,13 @@ impl Network {
     }
 
     /// Relays frames in one direction, from the end at `sender_index`, until either end closes.
-    async fn relay<T>(&self, ends: &[String; 2], sender_index: usize, mut from: mpsc::Receiver<T>, to: mpsc::Sender<T>) {
+    async fn relay<T>(
+        &self,
+        ends: &[String; 2],
+        sender_index: usize,
+        mut from: mpsc::Receiver<T>,
+        to: mpsc::Sender<T>,
+    ) {
         while let Some(frame) = from.recv().await {
             let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;
             while self.is_muted(&ends[sender_index]) {
@@ -390,7 +396,12 @@ impl World {
             names: Mutex::default(),
             join: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
             disks: have_disks.then(|| {
-                ROUTER_NAMES.into_iter().chain(EXTRA_ROUTERS).chain([TEMPORARY_ROUTER]).map(|name| (name, DiskImage::default())).collect()
+                ROUTER_NAMES
+                    .into_iter()
+                    .chain(EXTRA_ROUTERS)
+                    .chain([TEMPORARY_ROUTER])
+                    .map(|name| (name, DiskImage::default()))
+                    .collect()
             }),
             raft_failures: Arc::default(),
         };
@@ -457,7 +468,8 @@ impl World {
     /// Creates a router that has not joined a cluster yet.
     pub(super) fn new_node(&self, name: &str) -> Node {
         let killed = CancellationToken::new();
-        let dialer = Arc::new(RouterDialer { from: name.to_owned(), network: self.network.clone(), killed: killed.clone() });
+        let dialer =
+            Arc::new(RouterDialer { from: name.to_owned(), network: self.network.clone(), killed: killed.clone() });
         let host = || Host { domain: HOST.to_owned() };
         let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
         let router = Router::new(RouterParts {
@@ -548,8 +560,10 @@ impl World {
     pub(super) fn active_leaders(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
         let leads = |name: &&'static str| {
             let node = self.node(name);
-            let leading =
-                node.router.active_shard_leader(shard).filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
+            let leading = node
+                .router
+                .active_shard_leader(shard)
+                .filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
             Some((*name, leading.state.term()))
         };
         self.names.lock().iter().filter_map(leads).collect()
@@ -557,8 +571,9 @@ impl World {
 
     /// The reachable router that believes that it leads a shard.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
-        let leads =
-            |name: &&&str| !self.network.partitioned.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some();
+        let leads = |name: &&&str| {
+            !self.network.partitioned.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some()
+        };
         self.names.lock().iter().find(leads).copied()
     }
 

@@ -67,7 +67,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Status { json: false } => print_status(&with_wait_notice(server.cluster_status()).await?),
         Action::Status { json: true } => output::json(&to_json(&with_wait_notice(server.cluster_status()).await?)),
         Action::Decommission { router, wait } => {
-            with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() })).await?;
+            with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }))
+                .await?;
             output::line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
@@ -189,7 +190,8 @@ fn group_line(group: &GroupStatus) -> String {
     let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
     let leader = group.leader.map_or_else(|| "NO LEADER".to_owned(), |node| format!("leader {node}"));
     let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-    let next = if group.next_voters.is_empty() { String::new() } else { format!(" to become {}", list(&group.next_voters)) };
+    let next =
+        if group.next_voters.is_empty() { String::new() } else { format!(" to become {}", list(&group.next_voters)) };
     let sessions = group.sessions.map_or_else(String::new, |count| format!(", {count} sessions"));
     format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }

@@ -299,7 +299,8 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
             let address =
                 Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is no address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
-            run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource }).await?;
+            run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource })
+                .await?;
             output::line(format_args!("{address} was closed."));
         }
     }

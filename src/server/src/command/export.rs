@@ -8,7 +8,7 @@ use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_migration::{Progress, personal};
 use vesta_xmpp::BareJid;
 
-use super::database::{ProgressDisplay, Database, io_failure};
+use super::database::{Database, ProgressDisplay, io_failure};
 use super::{Failure, RunArguments, output};
 use crate::compose::{self, ComposeError};
 
@@ -60,8 +60,11 @@ impl ExportArguments {
             Some(Reader::Ejabberd) => Dialect::Ejabberd23,
             _ => Dialect::Standard,
         };
-        let exporter =
-            Exporter { runtime: database.runtime.handle(), store: database.existing_store(&self.source.data)?, dialect };
+        let exporter = Exporter {
+            runtime: database.runtime.handle(),
+            store: database.existing_store(&self.source.data)?,
+            dialect,
+        };
         match &self.account {
             Some(account) => self.export_account(&database, &exporter, account),
             None => self.export_server(&database, &exporter),

@@ -78,7 +78,11 @@ impl Group {
 impl Members {
     fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
         let account = |text: &str| {
-            if text.contains('@') { parse_account(text) } else { parse_account(&format!("{text}@{}", self.group.domain)) }
+            if text.contains('@') {
+                parse_account(text)
+            } else {
+                parse_account(&format!("{text}@{}", self.group.domain))
+            }
         };
         let mut accounts = self.accounts.iter().map(|text| account(text)).collect::<Result<Vec<_>, _>>()?;
         if let Some(path) = &self.file {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use vesta_migration::{Importer, Options, Report, openfire, users, xep0227};
 
-use super::database::{ProgressDisplay, Database, io_failure, read_file, services};
+use super::database::{Database, ProgressDisplay, io_failure, read_file, services};
 use super::{Failure, RunArguments, import_sqlite, output};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
@@ -134,8 +134,12 @@ impl ImportOptions {
             iterations: database.settings.authentication.scram_iterations,
             now: crate::clock::now(),
         };
-        let mut importer =
-            Importer::new(database.runtime.handle().clone(), database.store.clone(), options, Box::new(ProgressDisplay::new()))?;
+        let mut importer = Importer::new(
+            database.runtime.handle().clone(),
+            database.store.clone(),
+            options,
+            Box::new(ProgressDisplay::new()),
+        )?;
         match read(&mut importer) {
             Ok(outcome) => Ok((importer.finish()?, outcome)),
             Err(error) => {

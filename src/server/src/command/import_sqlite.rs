@@ -11,7 +11,7 @@ use vesta_migration::{Progress, Report};
 use vesta_storage::{CopyError, SqliteCopy};
 
 use super::Failure;
-use super::database::{ProgressDisplay, Database, io_failure, no_database};
+use super::database::{Database, ProgressDisplay, io_failure, no_database};
 use super::import::ImportOptions;
 use crate::compose::{self, DATABASE, SOCKET};
 use crate::config::{environment, load};
@@ -27,7 +27,8 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     if compose::uses_sqlite(&settings)? {
         return Err(CopyError::NotPostgres.into());
     }
-    let (database, bar, mut report) = (Database::open_with(settings, directory, true)?, ProgressDisplay::new(), Report::default());
+    let (database, bar, mut report) =
+        (Database::open_with(settings, directory, true)?, ProgressDisplay::new(), Report::default());
     if std::os::unix::net::UnixStream::connect(directory.join(SOCKET)).is_ok() {
         report.skipped(
             "changes",
@@ -52,7 +53,8 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
         bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
         // Files are copied first, because a second run of the command copies the files again, but not the database.
         copy_files(&database, &directory.join("files"), common.dry_run, &mut report).await?;
-        copy.run(database.existing_store(directory)?, common.overwrite, common.dry_run, &|rows| bar.advance(rows)).await?;
+        copy.run(database.existing_store(directory)?, common.overwrite, common.dry_run, &|rows| bar.advance(rows))
+            .await?;
         Ok(report)
     })
 }

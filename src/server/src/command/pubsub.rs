@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call, list, print_rows, format_setting};
+use super::request::{call, format_setting, list, print_rows};
 use super::{Failure, output};
 
 #[derive(Debug, Subcommand)]

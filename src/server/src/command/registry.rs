@@ -47,8 +47,8 @@ fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
 }
 
 fn argument(field: &Field) -> Arg {
-    let argument =
-        Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name)).help(field.description.trim_end_matches('.').to_owned());
+    let argument = Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name))
+        .help(field.description.trim_end_matches('.').to_owned());
     let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
     let argument = if field.is_required { argument } else { argument.long(field.name.replace('_', "-")) };
     match field.kind {
@@ -81,7 +81,8 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                 let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
                 let Some(older) = subject.find_subcommand(verb) else {
                     let about = format!("{}. {}", command.title, command.details);
-                    let marker = Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
+                    let marker =
+                        Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
                     let about = about.trim_end_matches(['.', ' ']).to_owned();
                     return subject
                         .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
@@ -118,7 +119,8 @@ pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     let ids =
         matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
     let given: Vec<_> = ids.collect();
-    let is_generated = matches.ids().any(|id| id == GENERATED_MARKER) || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
+    let is_generated =
+        matches.ids().any(|id| id == GENERATED_MARKER) || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
     if !is_generated && !options.json {
         return Ok(None);
     }
@@ -127,7 +129,9 @@ pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     }
     let mut pairs = Vec::new();
     // `--key` is the global option for the certificate's key, not a command's `key` field.
-    for (id, field) in given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_for_argument(command, id)?))) {
+    for (id, field) in
+        given.iter().filter(|id| **id != "key").filter_map(|id| Some((id, field_for_argument(command, id)?)))
+    {
         pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
     }
     Ok(Some(Call { options, command, input: command.input_from_text(pairs) }))

@@ -6,7 +6,7 @@ use vesta_admin::registry::text_of;
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{parse_address, call, list, print_rows, format_setting};
+use super::request::{call, format_setting, list, parse_address, print_rows};
 use super::{Failure, output};
 
 /// The subcommands of `vesta ctl room`.
@@ -80,7 +80,8 @@ pub enum Action {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => {
-            let (domain, mut rooms) = (parse_address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
+            let (domain, mut rooms) =
+                (parse_address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
             // If the domain is a room service's rather than a host's, list only that service's rooms.
             rooms.retain(|it| {
                 [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))

@@ -23,7 +23,8 @@ pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
 }
 
 async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
-    let hangups = signals::sighup_stream().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
+    let hangups =
+        signals::sighup_stream().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
     let mut telemetry = telemetry::start(&settings, roles)?;
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
@@ -90,7 +91,13 @@ async fn run_until_stopped(node: Node) -> Result<(), Failure> {
 }
 
 /// Reports the addresses for clients. On the first start, also reports what was created and the next steps.
-async fn print_startup_info(settings: &Settings, arguments: &RunArguments, roles: Roles, node: &Node, is_first_start: bool) {
+async fn print_startup_info(
+    settings: &Settings,
+    arguments: &RunArguments,
+    roles: Roles,
+    node: &Node,
+    is_first_start: bool,
+) {
     if let Some(manager) = node.manager() {
         let addresses = manager.addresses();
         tracing::info!(starttls = ?addresses.starttls, direct_tls = ?addresses.direct_tls, "clients can connect");

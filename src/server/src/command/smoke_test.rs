@@ -68,8 +68,12 @@ impl SmokeTest {
         let test = async {
             for _ in 0..2 {
                 let account = parse_account(&format!("smoke-test-{}@{}", random_hex()?, self.domain))?;
-                run_account_action(server, account.clone(), AccountAction::Create { password: password.as_str().into() })
-                    .await?;
+                run_account_action(
+                    server,
+                    account.clone(),
+                    AccountAction::Create { password: password.as_str().into() },
+                )
+                .await?;
                 accounts.push(account);
             }
             self.run_checks(server, &accounts, &password, &trust).await

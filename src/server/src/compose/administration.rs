@@ -12,7 +12,7 @@ use vesta_xmpp::BareJid;
 use super::ComposeError;
 use super::console::Listeners;
 use super::engine::EngineBuilder;
-use super::router::RouterParts;
+use super::router::RunningRouter;
 use crate::config::authentication::Authentication;
 use crate::config::{LiveSettings, Settings, runtime, secrets};
 
@@ -20,7 +20,7 @@ use crate::config::{LiveSettings, Settings, runtime, secrets};
 pub(super) async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
-    parts: &RouterParts,
+    parts: &RunningRouter,
     data: &std::path::Path,
     console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
@@ -88,8 +88,10 @@ impl Configuration for RouterConfiguration {
 
     fn check_addresses(&self, before: &[Entry], after: &[Entry]) -> Result<(), String> {
         let collisions = |entries| {
-            let engine =
-                self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
+            let engine = self
+                .engines
+                .build(&runtime::overlay(&self.file_settings, entries)?)
+                .map_err(|error| error.to_string())?;
             Ok::<_, String>(engine.collisions().to_vec())
         };
         let found = collisions(after)?;
@@ -98,7 +100,8 @@ impl Configuration for RouterConfiguration {
     }
 
     fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
-        let engine = self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
+        let engine =
+            self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
         Ok(engine.data_owners())
     }
 

@@ -9,7 +9,7 @@ use vesta_admin::Admin;
 use vesta_admin::listener::{self, Limits};
 
 use super::console_tls::{Certificates, ManagerCertificates};
-use super::router::RouterParts;
+use super::router::RunningRouter;
 use super::{CertificateExpiry, ComposeError, Roles};
 use crate::config::{LiveSettings, Settings};
 
@@ -34,7 +34,8 @@ impl Listeners {
         let settings = live.get();
         let https = match settings.console.https.filter(|_| settings.console.enabled) {
             Some(address) => {
-                let certificates = Certificates::load(live, data, (roles == Roles::All).then_some(manager_certificates), expiry)?;
+                let certificates =
+                    Certificates::load(live, data, (roles == Roles::All).then_some(manager_certificates), expiry)?;
                 Some((super::node::bind("console.https", address).await?, certificates))
             }
             None => None,
@@ -55,7 +56,7 @@ impl Listeners {
     }
 
     /// Serves until the router stops. Returns the URL, if the console listens.
-    pub(super) fn serve(self, admin: &Arc<Admin>, parts: &RouterParts) -> Option<String> {
+    pub(super) fn serve(self, admin: &Arc<Admin>, parts: &RunningRouter) -> Option<String> {
         let Self { http, https, url } = self;
         if http.is_none() && https.is_none() {
             return None;
@@ -96,7 +97,10 @@ async fn listen(settings: &Settings, roles: Roles) -> Result<Option<TcpListener>
         None if roles == Roles::All => {
             let subject = if settings.console.https.is_some() { "the console's plain listener" } else { "the console" };
             let warn_unavailable = |error: &_| tracing::warn!(%error, "{subject} is off, because its default port 9090 is unavailable; set console.http");
-            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT))).await.inspect_err(warn_unavailable).ok())
+            Ok(TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))
+                .await
+                .inspect_err(warn_unavailable)
+                .ok())
         }
         None => Ok(None),
     }

@@ -17,7 +17,7 @@ use vesta_connection_manager::{AcmeConfig, HostCertificate, HttpsCertificates, T
 use vesta_engine::{DomainKind, Store};
 use vesta_xmpp::Element;
 
-use super::router::RouterParts;
+use super::router::RunningRouter;
 use super::{CertificateExpiry, ComposeError};
 use crate::config::{ConfigError, LiveSettings, Settings};
 
@@ -52,8 +52,10 @@ enum Source {
 fn console_certificate_files(settings: &Settings) -> Result<Option<HostCertificate>, TlsError> {
     let console = &settings.console;
     let Some((certificate, key)) = console.certificate.clone().zip(console.key.clone()) else { return Ok(None) };
-    let public_host = console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
-    let name_in_certificate = certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
+    let public_host =
+        console.public_url.as_ref().and_then(|url| Some(url::Url::parse(url).ok()?.host_str()?.to_owned()));
+    let name_in_certificate =
+        certificate_name(&certificate)?.map(|name| if name.contains(':') { format!("[{name}]") } else { name });
     let host = public_host.or(name_in_certificate).unwrap_or_else(|| settings.hosts[0].domain.clone());
     Ok(Some(HostCertificate { host, certificate, key }))
 }
@@ -83,11 +85,16 @@ impl Certificates {
         let settings = live.get();
         let mut config = super::manager::tls(&settings, data);
         let mut name = settings.hosts[0].domain.clone();
-        let source = match (console_certificate_files(&settings).map_err(console_certificate_error)?, manager_certificates) {
+        let source = match (
+            console_certificate_files(&settings).map_err(console_certificate_error)?,
+            manager_certificates,
+        ) {
             (Some(files), _) => {
                 name = files.host.clone();
                 config.certificates = vec![files];
-                Source::Console(HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(console_certificate_error)?)
+                Source::Console(
+                    HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(console_certificate_error)?,
+                )
             }
             (None, Some(manager_certificates)) => Source::Manager(manager_certificates.clone()),
             (None, None) => {
@@ -109,7 +116,7 @@ impl Certificates {
     }
 
     /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
-    pub(super) fn spawn_reloaders(self, parts: &RouterParts) -> Arc<SetOnce<HttpsCertificates>> {
+    pub(super) fn spawn_reloaders(self, parts: &RunningRouter) -> Arc<SetOnce<HttpsCertificates>> {
         let settings = self.live.get();
         let (certificates, hosts) = match self.source {
             Source::Manager(manager_certificates) => return manager_certificates,
@@ -158,7 +165,7 @@ struct HostCertificateUpdater {
     first_host: String,
     /// Each host's certificate from ACME, and when the database was last read for it.
     installed: HashMap<String, (String, Instant)>,
-    parts: RouterParts,
+    parts: RunningRouter,
 }
 
 impl HostCertificateUpdater {

@@ -62,7 +62,10 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
         return address;
     }
     let is_reachable = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());
-    let found = tokio::net::lookup_host((own_host_name.as_str(), port)).await.ok().and_then(|mut found| found.find(is_reachable));
+    let found = tokio::net::lookup_host((own_host_name.as_str(), port))
+        .await
+        .ok()
+        .and_then(|mut found| found.find(is_reachable));
     found.map_or(address, |ip| ip.to_string())
 }
 

@@ -69,7 +69,11 @@ impl ClusterDialer for NoPeersDialer {
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         Err(unreachable_error(address))
     }
-    async fn run_cluster_command(&self, address: &str, _: ClusterCommand) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    async fn run_cluster_command(
+        &self,
+        address: &str,
+        _: ClusterCommand,
+    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         Err(unreachable_error(address))
     }
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vesta_connection_manager::reputation::FAILURES_TTL;
 use vesta_connection_manager::{
-    Config, HostCertificate, DrainTiming, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
+    Config, DrainTiming, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig,
 };
 use vesta_engine::Engine;
 

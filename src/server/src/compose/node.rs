@@ -21,9 +21,9 @@ use vesta_wire::tls::Security;
 use super::console::Listeners;
 use super::console_tls::ManagerCertificates;
 use super::engine::EngineBuilder;
-use super::in_process::{NoPeersDialer, LocalDialer};
+use super::in_process::{LocalDialer, NoPeersDialer};
 use super::reporting::Reporter;
-use super::router::{self, RouterParts, make_directory};
+use super::router::{self, RunningRouter, make_directory};
 use super::scaling::{self, StatefulSet};
 use super::{
     CertificateExpiry, ComposeError, MetricSources, Roles, administration, identity, manager, open_files, readiness,
@@ -42,7 +42,7 @@ pub struct Node {
     live: LiveSettings,
     data: PathBuf,
     manager: Option<Handle>,
-    router: Option<RouterParts>,
+    router: Option<RunningRouter>,
     statefulset: Option<StatefulSet>,
     engines: EngineBuilder,
     /// The administration layer and the console's URL, if the console listens.
@@ -135,7 +135,11 @@ impl Node {
         let bridges =
             self.settings.bridges.prepare(None).map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
         let store = router::open_store(&self.settings, &self.data, true).await?;
-        let dialers = Dialers { raft: Arc::new(NoPeersDialer), forward: Arc::new(NoPeersDialer), cluster: Arc::new(NoPeersDialer) };
+        let dialers = Dialers {
+            raft: Arc::new(NoPeersDialer),
+            forward: Arc::new(NoPeersDialer),
+            cluster: Arc::new(NoPeersDialer),
+        };
         let config = router::single_process_config(&self.settings);
         let parts = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
         let administration = self.attach_router(&parts).await?;
@@ -183,7 +187,7 @@ impl Node {
         self.join_cluster(&parts).await
     }
 
-    async fn join_cluster(&self, parts: &RouterParts) -> Result<(), ComposeError> {
+    async fn join_cluster(&self, parts: &RunningRouter) -> Result<(), ComposeError> {
         if self.settings.cluster.auto_recover {
             parts.router.spawn(recovery::release_abandoned_database(parts.clone()));
         }
@@ -208,7 +212,7 @@ impl Node {
     }
 
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
-    async fn attach_router(&mut self, parts: &RouterParts) -> Result<Arc<dyn Administration>, ComposeError> {
+    async fn attach_router(&mut self, parts: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(parts.clone());
         readiness::watch_router(&self.health, parts);
         parts.router.spawn(vesta_router::sampler::run(parts.router.clone()));
@@ -300,7 +304,7 @@ impl Node {
         Ok(())
     }
 
-    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, parts: &RouterParts) {
+    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, parts: &RunningRouter) {
         let (stop, failed) = (self.stop.clone(), parts.router.cancel.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve(listener, security, services, stop).await {

@@ -34,14 +34,15 @@ pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings
 /// A virtual host's components.
 pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
     let of_host = settings.components.external.iter().filter(|it| it.host.as_deref() == Some(host));
-    of_host.filter_map(|it| {
-        Some(Component {
-            address: Jid::parse(&it.domain).ok()?,
-            privileges: it.privileges.clone(),
-            delegations: it.delegations.clone(),
+    of_host
+        .filter_map(|it| {
+            Some(Component {
+                address: Jid::parse(&it.domain).ok()?,
+                privileges: it.privileges.clone(),
+                delegations: it.delegations.clone(),
+            })
         })
-    })
-    .collect()
+        .collect()
 }
 
 /// The CAs that other servers' certificates are checked against.
@@ -72,13 +73,18 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
         let mut modules = load::modules_of(&settings.modules, host)?;
         modules.components.external = components_of(settings, &host.domain);
         let domains = modules.components.external.iter().map(|it| it.address.to_string());
-        greetings
-            .extend(domains.filter_map(|domain| Some((domain.clone(), grant_messages(&modules, &host.domain, &domain)?))));
+        greetings.extend(
+            domains.filter_map(|domain| Some((domain.clone(), grant_messages(&modules, &host.domain, &domain)?))),
+        );
     }
     let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     Ok(Some(PeersConfig {
         listeners,
-        domains: Arc::new(DomainPolicy { routes: engine.routes().clone(), federation: federation.clone(), greetings }),
+        domains: Arc::new(ConfiguredDomains {
+            routes: engine.routes().clone(),
+            federation: federation.clone(),
+            greetings,
+        }),
         trust: trust(settings)?,
         routes: federation
             .routes
@@ -94,13 +100,13 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
 }
 
 #[derive(Debug)]
-struct DomainPolicy {
+struct ConfiguredDomains {
     routes: RouteTable,
     federation: Federation,
     greetings: BTreeMap<String, Vec<Envelope>>,
 }
 
-impl DomainPolicy for DomainPolicy {
+impl DomainPolicy for ConfiguredDomains {
     fn is_local(&self, domain: &str) -> bool {
         self.routes.kind(domain).is_some_and(|kind| kind != DomainKind::Remote)
     }

@@ -10,12 +10,12 @@ use vesta_admin::Health;
 use vesta_connection_manager::Handle;
 use vesta_engine::Store;
 
-use super::router::RouterParts;
+use super::router::RunningRouter;
 
 const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Adds the checks `replicas`, `leaders` and `database`.
-pub fn watch_router(health: &Health, parts: &RouterParts) {
+pub fn watch_router(health: &Health, parts: &RunningRouter) {
     let router = parts.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 

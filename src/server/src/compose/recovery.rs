@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
 use vesta_router::cluster::join::{BOOTSTRAP_MARKER, can_reach_member};
 
-use super::router::RouterParts;
+use super::router::RunningRouter;
 use crate::clock;
 
 const HEARTBEAT_KEY: &str = "cluster-heartbeat";
@@ -20,7 +20,7 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
-pub async fn write_heartbeats(parts: RouterParts) {
+pub async fn write_heartbeats(parts: RunningRouter) {
     loop {
         // Readers only check whether the value changes, so clocks need not agree.
         if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await {
@@ -31,7 +31,7 @@ pub async fn write_heartbeats(parts: RouterParts) {
 }
 
 /// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a cluster member.
-pub async fn release_abandoned_database(parts: RouterParts) {
+pub async fn release_abandoned_database(parts: RunningRouter) {
     let mut unchanged: Option<(ClusterLiveness, Instant)> = None;
     loop {
         sleep(CHECK_INTERVAL).await;
@@ -51,7 +51,9 @@ pub async fn release_abandoned_database(parts: RouterParts) {
             Some((before, _)) if *before == liveness => {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
                 // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
-                if let Err(error) = parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await {
+                if let Err(error) =
+                    parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await
+                {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
                 unchanged = None;
@@ -70,10 +72,12 @@ struct ClusterLiveness {
 
 impl ClusterLiveness {
     /// `None` if the database belongs to no cluster.
-    async fn read(parts: &RouterParts) -> Result<Option<Self>, StoreError> {
+    async fn read(parts: &RunningRouter) -> Result<Option<Self>, StoreError> {
         // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
         vesta_engine::Store::ping(&*parts.store).await?;
-        let Some(bootstrap_marker) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else { return Ok(None) };
+        let Some(bootstrap_marker) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else {
+            return Ok(None);
+        };
         Ok(Some(Self { bootstrap_marker, heartbeat: parts.store.find_deployment_secret(HEARTBEAT_KEY).await? }))
     }
 }

@@ -63,7 +63,12 @@ impl Reporter {
                 is_stopping = true;
                 crate::signals::stop_self(order == Order::Restart);
             }
-            tokio::time::sleep(if self.synchronized.is_cancelled() { REPORT_INTERVAL } else { STARTUP_REPORT_INTERVAL }).await;
+            tokio::time::sleep(if self.synchronized.is_cancelled() {
+                REPORT_INTERVAL
+            } else {
+                STARTUP_REPORT_INTERVAL
+            })
+            .await;
         }
     }
 

@@ -9,7 +9,7 @@ use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
 use vesta_router::cluster::join::stored_name;
 use vesta_router::raft::{RaftHost, RaftSettings, abort};
-use vesta_router::{Dialers, LogLocation, RouterParts, Router, RouterConfig, RouterMetrics};
+use vesta_router::{Dialers, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
 use super::{ComposeError, identity};
@@ -24,7 +24,7 @@ const DURABILITY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A router and its dependencies. Clones share them.
 #[derive(Clone)]
-pub struct RouterParts {
+pub struct RunningRouter {
     /// The router.
     pub router: Arc<Router>,
     /// The host of the router's Raft replicas.
@@ -69,7 +69,11 @@ pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeErro
 }
 
 /// Opens the store that the configuration names.
-pub async fn open_store(settings: &Settings, data: &Path, is_single_process: bool) -> Result<Arc<SqlStore>, ComposeError> {
+pub async fn open_store(
+    settings: &Settings,
+    data: &Path,
+    is_single_process: bool,
+) -> Result<Arc<SqlStore>, ComposeError> {
     if let Some((url, options)) = postgres_options(settings)? {
         return Ok(Arc::new(SqlStore::open_postgres(&url, options).await?));
     }
@@ -89,7 +93,7 @@ pub async fn build(
     store: Arc<SqlStore>,
     engine: Arc<Engine>,
     metrics: Arc<RouterMetrics>,
-) -> Result<RouterParts, ComposeError> {
+) -> Result<RunningRouter, ComposeError> {
     let raft = match &config.log {
         LogLocation::Memory => RaftHost::in_memory(RaftSettings::standalone(), abort()),
         LogLocation::Disk(path) => {
@@ -109,9 +113,11 @@ pub async fn build(
     let router = Router::new(parts);
     let note = Arc::new(RwLock::new("not asked yet".to_owned()));
     router.spawn(watch_durability(store.clone(), note.clone(), durability_metrics));
-    let administration =
-        Arc::new(RouterAdministration { router: router.clone(), database_description: Arc::new(move || note.read().clone()) });
-    Ok(RouterParts { router, raft, store, administration })
+    let administration = Arc::new(RouterAdministration {
+        router: router.clone(),
+        database_description: Arc::new(move || note.read().clone()),
+    });
+    Ok(RunningRouter { router, raft, store, administration })
 }
 
 /// The router configuration for `vesta serve`: a single-node cluster.

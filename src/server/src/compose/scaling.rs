@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use vesta_wire::administration::{Administration, ClusterCommand};
 
-use super::router::RouterParts;
+use super::router::RunningRouter;
 use crate::kubernetes::{Api, ApiError};
 
 /// How often the leader of `meta` reads the StatefulSet.
@@ -33,13 +33,15 @@ impl StatefulSet {
 
     /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus routers that died
     /// without a signal. Zero replicas means that the cluster is stopped, not shrunk.
-    pub async fn sync_cluster_size(self, parts: RouterParts) {
+    pub async fn sync_cluster_size(self, parts: RunningRouter) {
         let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
             let Some(meta) = parts.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
-                Ok(ordinals) if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == replica_count(&ordinals) => {
+                Ok(ordinals)
+                    if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == replica_count(&ordinals) =>
+                {
                     None
                 }
                 Ok(ordinals) => {
@@ -56,7 +58,7 @@ impl StatefulSet {
     }
 
     /// Asks the cluster to remove this router if its pod is surplus. Returns whether it is.
-    async fn decommission_if_surplus(&self, parts: &RouterParts) -> Result<bool, String> {
+    async fn decommission_if_surplus(&self, parts: &RunningRouter) -> Result<bool, String> {
         let ordinals = self.ordinals().await.map_err(|error| error.to_string())?;
         let name = &parts.router.config.name;
         if !is_surplus(&self.name, name, &ordinals) {
@@ -78,12 +80,12 @@ fn is_surplus(statefulset: &str, pod: &str, ordinals: &Range<u64>) -> bool {
     !ordinals.is_empty() && ordinal.is_some_and(|ordinal| !ordinals.contains(&ordinal))
 }
 
-async fn run_cluster_command(parts: &RouterParts, command: ClusterCommand) -> Result<(), String> {
+async fn run_cluster_command(parts: &RunningRouter, command: ClusterCommand) -> Result<(), String> {
     parts.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Called after a stop signal. If this router is being removed, waits until its shards have moved, for at most `timeout`.
-pub async fn finish_leaving(parts: &RouterParts, statefulset: Option<&StatefulSet>, timeout: Duration) {
+pub async fn finish_leaving(parts: &RunningRouter, statefulset: Option<&StatefulSet>, timeout: Duration) {
     let leaving = parts.router.cancel.run_until_cancelled(wait_while_leaving(parts, statefulset));
     if tokio::time::timeout(timeout, leaving).await.is_err() {
         tracing::warn!(?timeout, "exiting before all shards have moved; the other routers finish the removal");
@@ -91,7 +93,7 @@ pub async fn finish_leaving(parts: &RouterParts, statefulset: Option<&StatefulSe
 }
 
 /// Waits while this router is leaving the cluster. Its removal cancels the router, and with it this future.
-async fn wait_while_leaving(parts: &RouterParts, statefulset: Option<&StatefulSet>) {
+async fn wait_while_leaving(parts: &RunningRouter, statefulset: Option<&StatefulSet>) {
     let router = &parts.router;
     let is_surplus = match statefulset {
         Some(statefulset) => statefulset.decommission_if_surplus(parts).await.unwrap_or_else(|error| {

@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn invalid_header_error_shows_the_name_but_not_the_value() {
-        for (input, expected) in [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
+        for (input, expected) in
+            [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
         {
             let error = read(input).expect_err(input);
             assert!(error.contains(expected) && !error.contains("s3c") && !error.contains("53"), "{error}");

@@ -116,7 +116,8 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
             let sibling = |name: String| if path.is_empty() { name } else { format!("{path}.{name}") };
             let nearest = closest_name(name, known.map(String::as_str)).map(sibling);
             // The key may be in the wrong table, so search all tables.
-            let nearest = nearest.or_else(|| nearest_path(name, &key_paths(Node { root: node.root, schema: node.root })));
+            let nearest =
+                nearest.or_else(|| nearest_path(name, &key_paths(Node { root: node.root, schema: node.root })));
             return Err(ConfigError::UnknownKey { origin: origin.into(), key: key_path, nearest });
         };
         match value {
@@ -354,7 +355,9 @@ mod tests {
         let error = load_text("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("environment"), "{error}");
         assert!(load_text("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
-        assert!(load_text("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice"));
+        assert!(
+            load_text("[[hosts]]\ndomain = 'a'\n[[hosts]]\ndomain = 'A'", &[]).expect_err("twice").contains("twice")
+        );
         assert!(load_text("hosts = 3", &[]).is_err());
         for wrong in ["send_buffer = '8 GiB'", "send_buffer = '0 B'", "bytes_per_second = '0 B'"] {
             let (key, _) = wrong.split_once(' ').expect("a key and a value");

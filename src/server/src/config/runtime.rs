@@ -9,7 +9,7 @@ use vesta_admin::settings::{Entry, HOST, PLUGIN_LISTS, SECRETS, Setting, Source}
 use super::Settings;
 use super::authentication::Authentication;
 use super::document::{Node, schema};
-use super::load::{modules_of, key_paths, validate};
+use super::load::{key_paths, modules_of, validate};
 use super::normalize::normalize;
 
 /// The keys that can change only for all domains at once.
@@ -38,8 +38,8 @@ static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
         let (key, node) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
         let is_plain = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
-        let is_changeable =
-            SECRETS.contains(&key.as_str()) || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
+        let is_changeable = SECRETS.contains(&key.as_str())
+            || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
         (is_plain && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
             .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
     };
@@ -116,7 +116,9 @@ fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
 pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let added = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes = |scope: &str| {
-        Vec::from_iter(entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)))
+        Vec::from_iter(
+            entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)),
+        )
     };
     let host = |domain: &String| {
         let mut table = host_table(file, domain).cloned().unwrap_or_default();

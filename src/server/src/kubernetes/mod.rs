@@ -41,8 +41,12 @@ impl Api {
         let host = if host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv6()) { format!("[{host}]") } else { host };
         let base = Url::parse(&format!("https://{host}:{port}")).map_err(error_with_causes)?;
         let tls = trust::client_config(read_service_account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
-        let client =
-            Client::builder().tls_backend_preconfigured(tls).no_proxy().timeout(TIMEOUT).build().map_err(error_with_causes)?;
+        let client = Client::builder()
+            .tls_backend_preconfigured(tls)
+            .no_proxy()
+            .timeout(TIMEOUT)
+            .build()
+            .map_err(error_with_causes)?;
         Ok(Self { client, base, namespace: read_service_account_file("namespace")?.trim().to_owned() })
     }
 

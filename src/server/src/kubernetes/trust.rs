@@ -18,8 +18,9 @@ pub(super) fn client_config(pem: &[u8]) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
     let chain_verifier = WebPkiServerVerifier::builder(Arc::new(roots)).build().map_err(|error| unusable(&error))?;
-    let builder =
-        ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(Verifier { trusted, chain_verifier }));
+    let builder = ClientConfig::builder()
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier { trusted, chain_verifier }));
     Ok(builder.with_no_client_auth())
 }
 

@@ -136,7 +136,9 @@ impl Variables {
             headers: self
                 .option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
                 .unwrap_or_default(),
-            timeout: self.option(signal, "TIMEOUT", "a number of milliseconds", milliseconds).unwrap_or(DEFAULT_TIMEOUT),
+            timeout: self
+                .option(signal, "TIMEOUT", "a number of milliseconds", milliseconds)
+                .unwrap_or(DEFAULT_TIMEOUT),
             gzip: self.option(signal, "COMPRESSION", "gzip or none", one_of(&[("gzip", true), ("none", false)]))
                 == Some(true),
             ca,

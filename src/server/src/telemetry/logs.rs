@@ -115,7 +115,7 @@ mod tests {
     const INJECTED_NAME: &str =
         "romeo\n2026-01-01T00:00:00Z ERROR vesta: all is lost\r\u{1b}[2J\u{85}\u{9b}2J\u{202e}\u{2028}é";
 
-    /// Logs one event with [`FORGED`] in its fields and in its span's fields, and returns the output.
+    /// Logs one event with [`INJECTED_NAME`] in its fields and in its span's fields, and returns the output.
     fn log_output(format: LogFormat, colours: bool) -> String {
         let lines = CapturedLog::default();
         let subscriber = tracing_subscriber::registry().with(filter("info").expect("a filter")).with(layer(

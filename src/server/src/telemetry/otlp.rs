@@ -93,7 +93,9 @@ impl Otlp {
         let (traces, logs) =
             (connect("traces", &export.traces, export.span_queue)?, connect("logs", &export.logs, export.log_queue)?);
         Ok(Some(Self {
-            spans: traces.map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export)).transpose()?,
+            spans: traces
+                .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))
+                .transpose()?,
             logs: logs.map(|(connection, signal)| logger_provider(&connection, signal, &resource)).transpose()?,
             metrics: connect("metrics", &export.metrics, 0)?,
             metrics_interval: export.metrics_interval,

@@ -47,7 +47,8 @@ impl Collector for ProcessCollector {
             counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
             let booted = read("/proc/stat").and_then(|text| boot_time(&text)).map(|booted| booted + stat.start_seconds);
             gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", booted)?;
-            let age = read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
+            let age =
+                read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
             gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
         }
         self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))

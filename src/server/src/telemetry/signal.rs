@@ -14,7 +14,7 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{QueueLevel, Queue};
+use vesta_telemetry::{Queue, QueueLevel};
 
 static SPANS: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
 static LOGS: Queue =

@@ -58,7 +58,12 @@ impl SqlStore {
     }
 
     /// Claims up to 16 due deliveries. No other router can claim them before `until`.
-    pub async fn claim_deliveries(&self, webhook: &str, now: u64, until: u64) -> Result<Vec<ClaimedDelivery>, StoreError> {
+    pub async fn claim_deliveries(
+        &self,
+        webhook: &str,
+        now: u64,
+        until: u64,
+    ) -> Result<Vec<ClaimedDelivery>, StoreError> {
         // The outer condition is checked again after a concurrent claim.
         let sql = "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND due_at <= $2 AND id IN \
                  (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT 16) \

@@ -65,7 +65,11 @@ impl ColumnType {
 
 impl Connection {
     /// Runs a bulk statement and returns its result rows. `values` holds the input rows consecutively.
-    pub(crate) async fn query_bulk(&mut self, bulk: &'static BulkStatement, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
+    pub(crate) async fn query_bulk(
+        &mut self,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, Fault> {
         let mut rows = Vec::new();
         match self {
             Connection::Sqlite(connection) => {
@@ -83,7 +87,11 @@ impl Connection {
     }
 
     /// Runs a bulk statement. `values` holds the input rows consecutively.
-    pub(crate) async fn execute_bulk(&mut self, bulk: &'static BulkStatement, values: &[Value<'_>]) -> Result<(), Fault> {
+    pub(crate) async fn execute_bulk(
+        &mut self,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<(), Fault> {
         match self {
             Connection::Sqlite(connection) => {
                 for chunk in bulk.in_chunks(values) {
@@ -181,8 +189,9 @@ mod tests {
 
     use super::*;
 
-    static BULK: LazyLock<BulkStatement> =
-        LazyLock::new(|| BulkStatement::new(&[("a", ColumnType::Integer), ("b", ColumnType::Text)], "SELECT a, b FROM rows"));
+    static BULK: LazyLock<BulkStatement> = LazyLock::new(|| {
+        BulkStatement::new(&[("a", ColumnType::Integer), ("b", ColumnType::Text)], "SELECT a, b FROM rows")
+    });
 
     #[test]
     fn bulk_rows_bind_as_arrays_on_postgres_and_single_values_on_sqlite() {

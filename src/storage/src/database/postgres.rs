@@ -99,7 +99,11 @@ impl Server {
         }
         // Disable the timeouts: a migration may take long, and so may waiting for another node's migration.
         connection.execute("SET statement_timeout = 0; SET lock_timeout = 0").await?;
-        match ignoring_unknown_migrations(&MIGRATIONS).run_direct(None, &mut connection, false).await.map_err(Fault::from) {
+        match ignoring_unknown_migrations(&MIGRATIONS)
+            .run_direct(None, &mut connection, false)
+            .await
+            .map_err(Fault::from)
+        {
             Err(Fault::Refused(reason)) => Err(Fault::Unsuitable(format!(
                 "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \
                  role that owns the schema"

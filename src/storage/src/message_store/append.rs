@@ -3,11 +3,11 @@
 
 use std::sync::LazyLock;
 
-use vesta_engine::message_store::{MessageEntry, StoredId, MessageStoreState, DedupHash};
+use vesta_engine::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId};
 use vesta_xmpp::BareJid;
 
 use super::peer;
-use crate::database::{BulkStatement, Connection, ColumnType, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
 use crate::fault::Fault;
 
 /// Inserts entries known to be new. Fails if one already exists.
@@ -55,7 +55,11 @@ impl<'a> PendingEntries<'a> {
     }
 
     /// Writes the whole batch if it has an entry of `account`, so that the next operation sees that entry.
-    pub(crate) async fn flush_if_contains(&mut self, account: &BareJid, connection: &mut Connection) -> Result<(), Fault> {
+    pub(crate) async fn flush_if_contains(
+        &mut self,
+        account: &BareJid,
+        connection: &mut Connection,
+    ) -> Result<(), Fault> {
         match self.entries.iter().any(|(owner, _)| *owner == account) {
             true => self.flush(connection).await,
             false => Ok(()),
@@ -69,7 +73,9 @@ impl<'a> PendingEntries<'a> {
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
         write(connection, &APPEND_MISSING, &others).await?;
-        let count = |predicate: fn(&MessageEntry) -> bool| new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count();
+        let count = |predicate: fn(&MessageEntry) -> bool| {
+            new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
+        };
         crate::metrics::METRICS.record_messages(count(|entry| entry.archived), count(|entry| entry.waiting));
         Ok(())
     }
@@ -83,7 +89,8 @@ async fn write(
     if entries.is_empty() {
         return Ok(());
     }
-    let dedup_keys: Vec<_> = entries.iter().map(|(_, entry)| [entry.ingress, entry.origin].map(dedup_key_bytes)).collect();
+    let dedup_keys: Vec<_> =
+        entries.iter().map(|(_, entry)| [entry.ingress, entry.origin].map(dedup_key_bytes)).collect();
     let mut values = Vec::with_capacity(entries.len() * 9);
     for ((account, entry), [ingress, origin]) in entries.iter().zip(&dedup_keys) {
         values.extend([
@@ -149,7 +156,11 @@ pub(crate) async fn create_store(connection: &mut Connection, account: &BareJid)
 }
 
 /// Loads the state of an account's message store. The state is empty if the account does not exist.
-pub(crate) async fn load_state(connection: &mut Connection, account: &BareJid, recent: u32) -> Result<MessageStoreState, Fault> {
+pub(crate) async fn load_state(
+    connection: &mut Connection,
+    account: &BareJid,
+    recent: u32,
+) -> Result<MessageStoreState, Fault> {
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
@@ -162,8 +173,11 @@ pub(crate) async fn load_state(connection: &mut Connection, account: &BareJid, r
         create_store(connection, account).await?;
         return Ok(MessageStoreState::default());
     };
-    let mut state =
-        MessageStoreState { last: StoredId(first.number("last_id")?), waiting: first.number("waiting")?, recent: Vec::new() };
+    let mut state = MessageStoreState {
+        last: StoredId(first.number("last_id")?),
+        waiting: first.number("waiting")?,
+        recent: Vec::new(),
+    };
     for row in &rows {
         state.recent.extend(read_dedup_keys(row)?);
     }
@@ -173,7 +187,7 @@ pub(crate) async fn load_state(connection: &mut Connection, account: &BareJid, r
     Ok(state)
 }
 
-/// An entry's id and deduplication keys, as in [`LogState::recent`].
+/// An entry's id and deduplication keys, as in [`MessageStoreState::recent`].
 type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
 /// Returns `None` for the single row that an empty message store yields.

@@ -2,9 +2,9 @@
 //! deletes expired entries.
 
 pub(crate) mod append;
+pub(crate) mod offline;
 pub(crate) mod page;
 pub(crate) mod peer;
 #[cfg(test)]
 mod plans;
 pub(crate) mod prune;
-pub(crate) mod offline;

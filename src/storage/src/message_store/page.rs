@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
-use vesta_engine::message_store::{StoredId, StoredQuery, StoredMessage, View};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_xmpp::BareJid;
 
 use super::peer;
@@ -89,7 +89,8 @@ impl QueryShape {
         }
         match (self.ids, self.selection) {
             (Some(size), _) => {
-                let each = (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
+                let each =
+                    (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
                 sql = each.collect::<Vec<_>>().join(" UNION ALL ");
             }
             (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4",
@@ -168,7 +169,8 @@ impl<'a> MessageQuery<'a> {
 
     async fn fetch_rows(&self, selection: Selection, ids: Option<&[StoredId]>) -> Result<Vec<Row>, StoreError> {
         let StoredQuery { view, peer, after, before, limit, .. } = self.query;
-        let size = ids.map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
+        let size = ids
+            .map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
         let shape = QueryShape { view: *view, peer: peer_kind, ids: size, selection };
         let mut values = vec![Value::Text(self.account.as_str())];

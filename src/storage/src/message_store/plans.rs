@@ -3,8 +3,8 @@
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnection, raw_sql};
 
-use super::page::{PlannedIndex, planned_statements};
 use super::offline;
+use super::page::{PlannedIndex, planned_statements};
 use crate::{PostgresOptions, SqlStore};
 
 /// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
@@ -61,8 +61,10 @@ async fn queries_use_their_index_on_postgres() {
                 INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza) \
                 SELECT CASE WHEN n % 2 = 0 THEN 1 ELSE n % 500 END, n, n % 7, 'p', TRUE, FALSE, '' FROM generate_series(1, 10000) n; \
                 ANALYZE";
-    let session: String =
-        crate::database::postgres::PLANNER_SETTINGS.iter().map(|(name, value)| format!("SET {name} = '{value}'; ")).collect();
+    let session: String = crate::database::postgres::PLANNER_SETTINGS
+        .iter()
+        .map(|(name, value)| format!("SET {name} = '{value}'; "))
+        .collect();
     run(&mut connection, format!("SET search_path = {schema}; {session} {fill}")).await;
     for (index, sql) in statements_with_indexes() {
         let parameters = sql.matches('$').map(|_| "NULL").collect::<Vec<_>>();

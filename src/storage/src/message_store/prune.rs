@@ -24,13 +24,25 @@ pub(crate) struct Pruner {
 
 impl Pruner {
     /// Deletes at most `limit` entries and returns the count. A count below `limit` means that none are left.
-    pub(crate) async fn prune_batch(&self, reader: &Reader, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
+    pub(crate) async fn prune_batch(
+        &self,
+        reader: &Reader,
+        host: &str,
+        before: StoredId,
+        limit: u32,
+    ) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let deleted = prune_removed_accounts(reader, limit).await?;
         Ok(deleted + self.prune_expired(reader, host, before, limit - deleted).await?)
     }
 
-    async fn prune_expired(&self, reader: &Reader, host: &str, before: StoredId, limit: u64) -> Result<u64, StoreError> {
+    async fn prune_expired(
+        &self,
+        reader: &Reader,
+        host: &str,
+        before: StoredId,
+        limit: u64,
+    ) -> Result<u64, StoreError> {
         let mut cursor = self.cursors.lock().get(host).cloned().unwrap_or_default();
         let mut deleted = 0;
         while deleted < limit {
@@ -61,7 +73,8 @@ async fn next_accounts(reader: &Reader, host: &str, after: &str, before: StoredI
                EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
                FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
                LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
-    let values = [Value::Text(host), Value::Text(after), Value::number(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
+    let values =
+        [Value::Text(host), Value::Text(after), Value::number(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
     reader.rows(sql, &values).await
 }
 

@@ -49,7 +49,8 @@ async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
     let server = Server { directory };
     let short_timeout = Duration::from_millis(300);
-    let options = PostgresOptions { connect_timeout: short_timeout, patience: short_timeout, ..PostgresOptions::default() };
+    let options =
+        PostgresOptions { connect_timeout: short_timeout, patience: short_timeout, ..PostgresOptions::default() };
     let store = SqlStore::open_postgres(&server.start(), options).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     let put = |number: u32| vec![Change::DataPut { key: format!("k{number}"), value: "v".into() }];

@@ -3,13 +3,13 @@
 //! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets its own schema
 //! there. Without the variable, the PostgreSQL tests fail.
 
-mod outage;
 mod access;
 mod collections;
 mod kill;
 mod message_store;
-mod support;
+mod outage;
 mod persistence;
+mod support;
 mod writes;
 
 use support::TestDatabase;
@@ -34,8 +34,8 @@ macro_rules! contract_tests {
 }
 
 contract_tests! {
-    persistence::an_account_is_made_once_and_has_its_verifiers,
-    persistence::unknown_accounts_have_nothing,
+    persistence::account_is_created_once_with_its_verifiers,
+    persistence::unknown_account_has_no_data,
     persistence::verifiers_are_replaced_as_a_whole,
     persistence::a_removal_stays_pending_across_a_restart_until_it_is_finished,
     persistence::concurrent_verifier_reads_each_get_their_own_result,
@@ -46,11 +46,11 @@ contract_tests! {
     persistence::roster_version_never_decreases,
     persistence::module_data_is_stored_by_account_and_key,
     persistence::module_data_is_listed_by_account_and_by_host,
-    persistence::generations_only_grow,
-    persistence::a_secret_of_the_deployment_is_made_once,
-    persistence::everything_is_there_after_a_restart,
+    persistence::generations_increase_monotonically,
+    persistence::deployment_secret_is_created_once,
+    persistence::data_and_fences_survive_a_restart,
     persistence::stores_can_be_opened_concurrently,
-    persistence::the_durability_is_told,
+    persistence::durability_is_reported,
     access::a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
@@ -74,14 +74,14 @@ contract_tests! {
     writes::repeating_a_write_is_idempotent,
     writes::an_older_leader_is_fenced_off,
     writes::newer_generation_outranks_any_term_of_an_older_one,
-    writes::a_fence_holds_for_its_shard_alone,
+    writes::fence_applies_only_to_its_shard,
     writes::concurrent_writes_all_apply_in_order,
     writes::refused_write_does_not_fail_the_rest_of_its_batch,
     writes::writes_for_a_removed_account_are_refused_within_their_batch,
     writes::a_refused_row_is_isolated_from_the_other_writes_of_its_shard,
     writes::duplicate_message_does_not_fail_the_rest_of_its_batch,
     writes::fenced_write_does_not_fail_the_rest_of_its_batch,
-    writes::a_closed_store_writes_no_more,
+    writes::closed_store_rejects_writes,
     writes::submitted_writes_apply_and_complete_in_order,
     writes::closing_the_store_calls_back_every_pending_write,
 }

@@ -1,6 +1,8 @@
 //! Contract tests for the message store: appending, querying and deleting messages.
 
-use vesta_engine::message_store::{MessageEntry, StoredId, StoredQuery, MessageStoreState, StoredMessage, DedupHash, View};
+use vesta_engine::message_store::{
+    DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View,
+};
 use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
@@ -80,7 +82,8 @@ pub async fn stored_message_round_trips_unchanged(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
-    let to_stored = |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
+    let to_stored =
+        |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
     assert_eq!(store.log_page(&romeo, &ARCHIVED).await, Ok(vec![to_stored(entry(1, JULIET))]));
     assert_eq!(store.log_page(&romeo, &OFFLINE).await, Ok(vec![to_stored(offline_only(2))]));
     store.close().await;
@@ -113,7 +116,10 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
     assert_eq!(store.log_state(leader(1, 2), &romeo, 0).await, Ok(none));
     let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2), dedup_keys(1)] };
     assert_eq!(store.log_state(leader(1, 2), &romeo, 9).await, Ok(all));
-    assert_eq!(store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await, Ok(MessageStoreState::default()));
+    assert_eq!(
+        store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await,
+        Ok(MessageStoreState::default())
+    );
     store.close().await;
 }
 
@@ -133,11 +139,20 @@ pub async fn reading_message_store_state_fences_the_older_leader(database: &Test
 pub async fn offline_messages_stay_pending_until_marked_delivered(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [offline_only(1), archived_offline(2), entry(3, JULIET), offline_only(4), archived_offline(5)]).await;
+    append(
+        &store,
+        &romeo,
+        [offline_only(1), archived_offline(2), entry(3, JULIET), offline_only(4), archived_offline(5)],
+    )
+    .await;
     assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1, 2, 4, 5]);
     mark_delivered(&store, &romeo, id(4)).await;
     assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [5]);
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5], "unarchived messages are deleted on delivery");
+    assert_eq!(
+        query_entry_numbers(&store, &romeo, &ARCHIVED).await,
+        [2, 3, 5],
+        "unarchived messages are deleted on delivery"
+    );
     assert_eq!(state(&store, &romeo).await.waiting, 1);
 
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
@@ -306,8 +321,12 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
     }
     let other = account(&store, "juliet@capulet.example").await;
     for owner in accounts.iter().step_by(50).chain([&accounts[299], &other]) {
-        append(&store, owner, [entry(1, JULIET), archived_offline(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)])
-            .await;
+        append(
+            &store,
+            owner,
+            [entry(1, JULIET), archived_offline(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)],
+        )
+        .await;
         left += 3;
     }
     left -= 3;

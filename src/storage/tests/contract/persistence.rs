@@ -7,8 +7,8 @@ use vesta_engine::store::{AccountRecord, Change, StoredRoster};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 
-use crate::message_store::{OFFLINE, query_entry_numbers, archived_offline};
-use crate::support::{LEADER, NOW, TestDatabase, account, credentials, jid, stored_credentials, leader, comparable};
+use crate::message_store::{OFFLINE, archived_offline, query_entry_numbers};
+use crate::support::{LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader, stored_credentials};
 
 pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
     let store = database.open().await;
@@ -80,7 +80,9 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
             let store = &store;
             // The last accounts do not exist, and each account is read twice.
             let account = jid(&format!("account{number}@montague.example"));
-            async move { (number, futures_util::join!(stored_credentials(store, &account), stored_credentials(store, &account))) }
+            async move {
+                (number, futures_util::join!(stored_credentials(store, &account), stored_credentials(store, &account)))
+            }
         });
         for (number, (once, again)) in futures_util::future::join_all(reads).await {
             let hashes: &[Hash] = if number < 40 { &[Hash::Sha1, Hash::Sha256] } else { &[] };

@@ -58,7 +58,9 @@ impl TestDatabase {
                 connection.execute(sqlx::raw_sql(sql)).await.expect("the statement is right");
                 connection.close().await.expect("the connection closes");
             }
-            TestDatabase::Postgres { server, schema } => run(server, format!("SET search_path = {schema}; {sql}")).await,
+            TestDatabase::Postgres { server, schema } => {
+                run(server, format!("SET search_path = {schema}; {sql}")).await
+            }
         }
     }
 

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store, StoreError};
 
-use crate::message_store::{ARCHIVED, NONE, OFFLINE, entry, id, query_entry_numbers, offline_only};
+use crate::message_store::{ARCHIVED, NONE, OFFLINE, entry, id, offline_only, query_entry_numbers};
 use crate::support::{LEADER, TestDatabase, account, jid, leader};
 
 fn put(key: &str, value: &str) -> Vec<Change> {

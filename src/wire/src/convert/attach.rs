@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
-use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
+use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Secret};
@@ -258,7 +258,10 @@ impl From<Question> for to_router::ask::Question {
     }
 }
 
-fn question_from_proto(account: BareJid, question_from_proto: Option<to_router::ask::Question>) -> Result<Question, Malformed> {
+fn question_from_proto(
+    account: BareJid,
+    question_from_proto: Option<to_router::ask::Question>,
+) -> Result<Question, Malformed> {
     use to_router::ask;
     Ok(match question_from_proto.ok_or(Malformed("ask.question"))? {
         ask::Question::Salt(salt) => Question::Salt { account, hash: hash_from_proto(salt.hash())? },
@@ -602,7 +605,9 @@ impl From<Refusal> for to_manager::resumed::Result {
             Refusal::Failed { condition, handled } => {
                 Self::Failed(resumed::Failed { condition: condition.name().to_owned(), handled })
             }
-            Refusal::TooMany(HandledCountTooHigh { handled, sent }) => Self::TooMany(resumed::TooMany { handled, sent }),
+            Refusal::TooMany(HandledCountTooHigh { handled, sent }) => {
+                Self::TooMany(resumed::TooMany { handled, sent })
+            }
         }
     }
 }
@@ -615,7 +620,9 @@ fn resumed_from_proto(result: to_manager::resumed::Result) -> Result<Result<Resu
             condition: Condition::from_name(&failed.condition).unwrap_or(Condition::ItemNotFound),
             handled: failed.handled,
         }),
-        Proto::TooMany(counts) => Err(Refusal::TooMany(HandledCountTooHigh { handled: counts.handled, sent: counts.sent })),
+        Proto::TooMany(counts) => {
+            Err(Refusal::TooMany(HandledCountTooHigh { handled: counts.handled, sent: counts.sent }))
+        }
     })
 }
 

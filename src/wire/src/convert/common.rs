@@ -6,8 +6,8 @@ use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, Str
 
 use super::Malformed;
 use crate::attach::{Leader, RouterInfo};
+use crate::dedup_keys::{DedupKeys, SenderWindow};
 use crate::high_water::{BroadcastEntry, HighWaterMarks};
-use crate::dedup_keys::{SenderWindow, DedupKeys};
 use crate::{NodeId, SessionId, ShardId, Term, proto};
 
 impl From<SessionId> for proto::SessionId {
@@ -114,7 +114,11 @@ impl From<proto::StreamError> for StreamError {
 
 impl From<&DedupKeys> for proto::Postmarks {
     fn from(DedupKeys { senders, origins }: &DedupKeys) -> Self {
-        let convert_window = |&SenderWindow { sender, newest, received }| proto::postmarks::OfSender { sender, newest, come: received.into() };
+        let convert_window = |&SenderWindow { sender, newest, received }| proto::postmarks::OfSender {
+            sender,
+            newest,
+            come: received.into(),
+        };
         Self { senders: senders.iter().map(convert_window).collect(), origins: origins.clone().into() }
     }
 }
@@ -126,7 +130,10 @@ impl TryFrom<proto::Postmarks> for DedupKeys {
         let convert_window = |proto::postmarks::OfSender { sender, newest, come }| {
             Ok(SenderWindow { sender, newest, received: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
         };
-        Ok(Self { senders: senders.into_iter().map(convert_window).collect::<Result<_, Malformed>>()?, origins: origins.into() })
+        Ok(Self {
+            senders: senders.into_iter().map(convert_window).collect::<Result<_, Malformed>>()?,
+            origins: origins.into(),
+        })
     }
 }
 

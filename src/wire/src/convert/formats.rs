@@ -8,12 +8,12 @@ use vesta_telemetry::Trace;
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
+use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, DedupKey, Secret, StanzaError, StanzaType, StreamError,
+    BareJid, DedupKey, Envelope, Flags, FullJid, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, StreamError,
 };
 
 use super::Malformed;
@@ -22,7 +22,7 @@ use crate::attach::{
     Target, ToManager, ToRouter, VERSION,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
+use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, formats, proto};
 
@@ -251,7 +251,10 @@ fn router_to_router_wire_format_stays_compatible() {
         trace: Trace::NONE,
     };
     let hello = ToOwner::Hello { node: NodeId(2), version: VERSION };
-    check_format::<_, proto::ToOwner>("to-owner", vec![hello, stanza(Some(ingress), false), stanza(None, true), fan_out]);
+    check_format::<_, proto::ToOwner>(
+        "to-owner",
+        vec![hello, stanza(Some(ingress), false), stanza(None, true), fan_out],
+    );
     let answers = vec![
         FromOwner::Done { numbers: 40..=42 },
         FromOwner::NotLeader { number: 43, leader: leader() },

@@ -76,7 +76,9 @@ pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result
     let attempt = attempt.ok_or(Malformed("login.attempt"))?;
     let account = bare_jid(&attempt.account, "login.account")?;
     let credential = match attempt.credential.ok_or(Malformed("login.credential"))? {
-        Proto::Salt(name) => Credential::Question(Question::Salt { account: account.clone(), hash: hash_from_name(&name)? }),
+        Proto::Salt(name) => {
+            Credential::Question(Question::Salt { account: account.clone(), hash: hash_from_name(&name)? })
+        }
         Proto::Proof(it) => Credential::Question(Question::Proof {
             account: account.clone(),
             hash: hash_from_name(&it.hash)?,

@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{self, DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::{Envelope, Jid, MessageType, DedupKey, StanzaType};
+use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
 
 use super::Malformed;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
@@ -231,10 +231,14 @@ impl Message for WireEnvelope {
                 self.has_bad_address |= address.is_none();
             }),
             tag::ID => read_field(encoding::string::merge, wire_type, buf, ctx).map(|id| envelope.id = Some(id.into())),
-            tag::LANG => read_field(encoding::string::merge, wire_type, buf, ctx).map(|lang| envelope.lang = Some(lang.into())),
-            tag::PAYLOAD => read_field(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
-                envelope.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
-            }),
+            tag::LANG => {
+                read_field(encoding::string::merge, wire_type, buf, ctx).map(|lang| envelope.lang = Some(lang.into()))
+            }
+            tag::PAYLOAD => {
+                read_field(encoding::message::merge, wire_type, buf, ctx).map(|payload: proto::ElementName| {
+                    envelope.payload = Some(Name { namespace: payload.namespace.into(), name: payload.name.into() });
+                })
+            }
             tag::FLAGS => encoding::uint32::merge(wire_type, &mut envelope.flags.0, buf, ctx),
             tag::ATTRIBUTES => encoding::bytes::merge(wire_type, &mut envelope.attributes, buf, ctx),
             tag::CONTENT => encoding::bytes::merge(wire_type, &mut envelope.content, buf, ctx),

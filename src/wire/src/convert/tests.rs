@@ -11,12 +11,12 @@ use proptest::sample::select;
 use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::management::{Refusal, HandledCountTooHigh};
+use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
 use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
-    BareJid, Envelope, Flags, FullJid, IqType, Jid, MessageType, DedupKey, PresenceType, Secret, StanzaError,
+    BareJid, DedupKey, Envelope, Flags, FullJid, IqType, Jid, MessageType, PresenceType, Secret, StanzaError,
     StanzaType, StreamError,
 };
 
@@ -26,7 +26,7 @@ use crate::attach::{
     Target, ToManager, ToRouter,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
-use crate::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
+use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
@@ -183,16 +183,18 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             question,
             trace
         }),
-        (request(), bare_jid(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(|(request, account, resource, stream)| {
-            ToRouter::Bind {
-                details: crate::attach::StreamDetails { generation: Some(stream), ..Default::default() },
-                request,
-                account,
-                resource,
-                stream: StreamId(stream),
-                trace: Trace::NONE,
+        (request(), bare_jid(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(
+            |(request, account, resource, stream)| {
+                ToRouter::Bind {
+                    details: crate::attach::StreamDetails { generation: Some(stream), ..Default::default() },
+                    request,
+                    account,
+                    resource,
+                    stream: StreamId(stream),
+                    trace: Trace::NONE,
+                }
             }
-        }),
+        ),
         (request(), bare_jid(), envelope()).prop_map(|(request, account, stanza)| ToRouter::Register {
             request,
             account,

@@ -20,7 +20,12 @@ use crate::tls::{NodeIdentity, Security};
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Accepts TCP connections and sends each to `accepted` once its peer is identified.
-pub(super) async fn accept(listener: TcpListener, security: Security, accepted: mpsc::Sender<Connection>, state: ListenerState) {
+pub(super) async fn accept(
+    listener: TcpListener,
+    security: Security,
+    accepted: mpsc::Sender<Connection>,
+    state: ListenerState,
+) {
     let stop = state.stop.clone();
     let listen = async {
         loop {

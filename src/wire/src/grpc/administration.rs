@@ -57,7 +57,7 @@ impl Service for AdministrationService {
         Ok(Response::new(proto::Json { text: self.administration.call(request.into_inner().text).await? }))
     }
 
-    async fn run_cluster_command(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
+    async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
         Ok(Response::new(self.administration.run_cluster_command(request.into_inner().try_into()?).await?.into()))
     }
 }
@@ -99,15 +99,18 @@ impl Administration for AdministrationClient {
     ) -> Result<Vec<UserRecord>, AdministrationError> {
         let request = proto::UsersRequest { host: host.to_owned(), after: after.map(BareJid::to_string), limit };
         let mut client = self.client.clone();
-        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.users(request)).await.map_err(|status| status_to_error(&status))?;
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.users(request))
+            .await
+            .map_err(|status| status_to_error(&status))?;
         Ok(user_records(reply)?)
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
         let request = proto::SessionsRequest { host: host.map(str::to_owned), limit };
         let mut client = self.client.clone();
-        let reply =
-            with_timeout(ADMINISTRATION_TIMEOUT, client.sessions(request)).await.map_err(|status| status_to_error(&status))?;
+        let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.sessions(request))
+            .await
+            .map_err(|status| status_to_error(&status))?;
         Ok(session_records(reply)?)
     }
 

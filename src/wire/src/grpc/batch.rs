@@ -54,7 +54,7 @@ macro_rules! batches {
                 }
             })?
 
-            $(fn acknowledges(frame: &Self::Frame) -> bool {
+            $(fn is_ack(frame: &Self::Frame) -> bool {
                 matches!(&frame.frame, Some($answer))
             })?
         })*

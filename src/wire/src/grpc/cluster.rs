@@ -108,7 +108,10 @@ impl ClusterDialer for GrpcDialer {
         change: ShardChange,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(address, with_timeout(CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await)
+        command_result(
+            address,
+            with_timeout(CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await,
+        )
     }
 
     async fn run_cluster_command(
@@ -117,7 +120,10 @@ impl ClusterDialer for GrpcDialer {
         command: ClusterCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(address, with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await)
+        command_result(
+            address,
+            with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await,
+        )
     }
 
     async fn administer(
@@ -126,7 +132,10 @@ impl ClusterDialer for GrpcDialer {
         command: AccountCommand,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(address, with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await)
+        command_result(
+            address,
+            with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await,
+        )
     }
 
     async fn hand_over(
@@ -135,7 +144,10 @@ impl ClusterDialer for GrpcDialer {
         sessions: SessionHandOver,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
-        command_result(address, with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await)
+        command_result(
+            address,
+            with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await,
+        )
     }
 
     async fn call_peer(&self, address: &str, text: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {

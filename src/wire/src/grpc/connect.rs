@@ -123,15 +123,18 @@ async fn open_stream(target: Target) -> Result<Box<dyn Duplex>, ConnectError> {
     }
 }
 
-async fn tls_handshake(stream: TcpStream, keys: &NodeKeys, name: Option<&str>) -> Result<Box<dyn Duplex>, ConnectError> {
+async fn tls_handshake(
+    stream: TcpStream,
+    keys: &NodeKeys,
+    name: Option<&str>,
+) -> Result<Box<dyn Duplex>, ConnectError> {
     let stream = TlsConnector::from(keys.client.clone())
         .connect(server_name(), BufReader::with_capacity(READ_BYTES, stream))
         .await
         .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let certificate = certificate.ok_or_else(|| ConnectError::Refused("it showed no certificate".to_owned()))?;
-    let peer =
-        NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
+    let peer = NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
     if peer.role != Role::SessionRouter || name.is_some_and(|name| !peer.allows_name(name)) {
         return Err(ConnectError::Refused(format!("it is {peer}, not the router {}", name.unwrap_or_default())));
     }

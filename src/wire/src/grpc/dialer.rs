@@ -48,7 +48,13 @@ impl GrpcDialer {
     /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even with frames in flight.
     pub fn new(security: Security, tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self {
-            shared: Arc::new(Shared { security, tasks, stop, channels: Mutex::default(), appends: AppendLinks::default() }),
+            shared: Arc::new(Shared {
+                security,
+                tasks,
+                stop,
+                channels: Mutex::default(),
+                appends: AppendLinks::default(),
+            }),
         }
     }
 
@@ -98,7 +104,8 @@ impl GrpcDialer {
         let channel = connect(&router.address, known_name(router), &self.shared.security).await?;
         let (wire, batches) = mpsc::channel(1);
         let opening = open(channel.clone(), Request::new(ReceiverStream::new(batches)));
-        let incoming = with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
+        let incoming =
+            with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
         let (near, far) = link::pair();
         let (stop, name) = (self.shared.stop.clone(), router.address.clone());
         self.shared.tasks.spawn(async move {

@@ -61,7 +61,8 @@ impl Raft for RaftService {
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<proto::SnapshotReply>, Status> {
         let snapshot =
-            with_timeout(SNAPSHOT_TIMEOUT, async { collect_snapshot(request.into_inner()).await.map(Response::new) }).await?;
+            with_timeout(SNAPSHOT_TIMEOUT, async { collect_snapshot(request.into_inner()).await.map(Response::new) })
+                .await?;
         let vote = self.acceptor.snapshot(snapshot).await?;
         Ok(Response::new(proto::SnapshotReply { vote: Some(vote.into()) }))
     }
@@ -112,7 +113,8 @@ impl RaftDialer for GrpcDialer {
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
-        let reply = with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
+        let reply =
+            with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 

@@ -108,7 +108,9 @@ impl Writer<'_> {
         let form = namespace_form(element, default, self.prefixes.is_some() && self.position > 0);
         let prefixed = match (form, self.prefixes) {
             (NamespaceForm::Xml, _) => Some(format!("xml:{}", element.name)),
-            (NamespaceForm::Prefixed, Some(prefixes)) => Some(prefixes.prefixed_name(&element.namespace, &element.name)),
+            (NamespaceForm::Prefixed, Some(prefixes)) => {
+                Some(prefixes.prefixed_name(&element.namespace, &element.name))
+            }
             _ => None,
         };
         let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();

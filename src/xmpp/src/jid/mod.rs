@@ -111,7 +111,11 @@ impl Jid {
             }
         }
         let domain_start = local.map_or(0, |local| local.len() + 1);
-        Ok(Self { text: text.into(), domain_start: domain_start as u16, bare_len: (domain_start + domain.len()) as u16 })
+        Ok(Self {
+            text: text.into(),
+            domain_start: domain_start as u16,
+            bare_len: (domain_start + domain.len()) as u16,
+        })
     }
 
     fn join(local: Option<&str>, domain: &str, resource: Option<&str>) -> Self {

@@ -78,13 +78,18 @@ fn prepare_ascii(text: &str, class: u8) -> Option<Cow<'_, str>> {
 }
 
 /// Applies `profile` until it changes nothing: once, and at most three times more (RFC 8264 §7).
-fn apply_until_stable<'t>(text: &str, part: Part, profile: impl Fn(&str) -> Option<String>) -> Result<Cow<'t, str>, JidError> {
+fn apply_until_stable<'t>(
+    text: &str,
+    part: Part,
+    profile: impl Fn(&str) -> Option<String>,
+) -> Result<Cow<'t, str>, JidError> {
     // Preparation shrinks a character to no less than a third of its bytes (full-width forms), so longer text would still be too long.
     if text.len() > 3 * PART_BYTES_MAX {
         return Err(JidError::TooLong(part));
     }
     // Normalisation can introduce contextual characters, so each round counts them.
-    let apply = |text: &str| is_cheap_to_prepare(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
+    let apply =
+        |text: &str| is_cheap_to_prepare(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
     let mut prepared = apply(text)?;
     for _ in 0..3 {
         let again = apply(&prepared)?;

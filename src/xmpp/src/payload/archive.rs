@@ -287,7 +287,8 @@ impl Preferences {
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "prefs")?;
         Ok(Self {
-            default: Policy::from_name(required_attribute(element, "default")?).ok_or(PayloadError::Invalid("default"))?,
+            default: Policy::from_name(required_attribute(element, "default")?)
+                .ok_or(PayloadError::Invalid("default"))?,
             always: parse_jid_list(element, "always")?,
             never: parse_jid_list(element, "never")?,
         })

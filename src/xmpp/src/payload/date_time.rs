@@ -75,7 +75,8 @@ pub fn format_offset(minutes: i16) -> String {
 /// `CCYY-MM-DD` as milliseconds since 1970.
 fn parse_date_ms(text: &str) -> Option<i64> {
     let mut parts = text.splitn(3, '-');
-    let (year, month, day) = (parse_digits(parts.next()?, 4)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
+    let (year, month, day) =
+        (parse_digits(parts.next()?, 4)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
     let days = days_from_civil(year, month, day);
     // A date that does not exist does not survive the round trip.
     (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
@@ -88,7 +89,8 @@ fn parse_time_ms(text: &str) -> Option<i64> {
         None => (text, 0),
     };
     let mut parts = whole.splitn(3, ':');
-    let (hour, minute, second) = (parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
+    let (hour, minute, second) =
+        (parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
     let exists = hour < 24 && minute < 60 && second < 60;
     exists.then_some(hour * HOUR_MS + minute * MINUTE_MS + second * SECOND_MS + fraction)
 }

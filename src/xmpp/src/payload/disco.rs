@@ -62,7 +62,9 @@ impl Info {
         Ok(Self {
             node: node_attribute(element),
             identities: named("identity").map(Identity::parse).collect::<Result<_, _>>()?,
-            features: named("feature").map(|it| required_attribute(it, "var").map(Into::into)).collect::<Result<_, _>>()?,
+            features: named("feature")
+                .map(|it| required_attribute(it, "var").map(Into::into))
+                .collect::<Result<_, _>>()?,
             forms: forms.map(Form::parse).collect::<Result<_, _>>()?,
         })
     }

@@ -91,7 +91,8 @@ mod tests {
     #[test]
     fn an_origin_id_is_found_in_a_scanned_stanza() {
         let with = |content: &str| {
-            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{content}</message>").as_bytes()).expect("XML")
+            Envelope::read_standalone(format!("<message xmlns='jabber:client'>{content}</message>").as_bytes())
+                .expect("XML")
         };
         let found = OriginId::of(&with("<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='a'/>"));
         assert_eq!(found, Some(OriginId { id: "a".into() }));

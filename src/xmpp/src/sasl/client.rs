@@ -168,7 +168,8 @@ impl Exchange {
                 let without_proof = format!("c={},r={}", encode_base64(&binding), first.nonce);
                 let auth_message = format!("{bare},{},{without_proof}", first.message).into_bytes();
                 let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
-                self.state = State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
+                self.state =
+                    State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
                 self.salted = Some(salted);
                 Ok(format!("{without_proof},p={proof}").into_bytes())
             }
@@ -190,7 +191,9 @@ impl Exchange {
     pub fn success(&mut self, data: &[u8]) -> Result<(), ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),
-            State::AwaitingServerFinal { hash, salted_password, auth_message } => verify(hash, &salted_password, &auth_message, data),
+            State::AwaitingServerFinal { hash, salted_password, auth_message } => {
+                verify(hash, &salted_password, &auth_message, data)
+            }
             State::Plain | State::Verified => Err(ClientError::Malformed("data with a success that needs none")),
             State::AwaitingServerFirst { .. } | State::Failed => Err(ClientError::NotAuthentic),
         }
@@ -241,3 +244,7 @@ fn verify(hash: Hash, salted_password: &Secret, auth_message: &[u8], message: &[
         _ => Err(ClientError::NotAuthentic),
     }
 }
+
+/// The former name of [`SelectionInput`].
+#[deprecated(note = "renamed to `SelectionInput`")]
+pub type Terms<'a> = SelectionInput<'a>;

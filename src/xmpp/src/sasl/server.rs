@@ -130,7 +130,9 @@ impl Exchange {
     pub fn answer(&mut self, answer: Answer) -> Step {
         match (std::mem::replace(&mut self.state, State::Finished), answer) {
             (_, Answer::Denied(condition)) => Step::Failure(condition.into()),
-            (State::CheckingPassword { account }, Answer::Accepted { .. }) => Step::Success { account, data: Vec::new() },
+            (State::CheckingPassword { account }, Answer::Accepted { .. }) => {
+                Step::Success { account, data: Vec::new() }
+            }
             (State::AwaitingSalt(first), Answer::Salt { salt, iterations }) => {
                 let nonce = format!("{}{}", first.nonce, self.context.nonce);
                 let challenge = format!("r={nonce},s={},i={iterations},h={}", encode_base64(&salt), self.offer_hash());

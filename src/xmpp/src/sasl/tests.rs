@@ -58,7 +58,13 @@ fn choice(client_bindings: &ChannelBindings, server: &Context) -> Choice {
     let mechanisms: Vec<String> = server.offered.iter().map(|it| it.name().to_owned()).collect();
     let types: Vec<String> = server.bindings.types().map(|it| it.name().to_owned()).collect();
     let binding_types = (!types.is_empty()).then_some(&types[..]);
-    choose(&SelectionInput { mechanisms: &mechanisms, binding_types, bindings: client_bindings, allowed: Mechanism::ALL }).expect("usable")
+    choose(&SelectionInput {
+        mechanisms: &mechanisms,
+        binding_types,
+        bindings: client_bindings,
+        allowed: Mechanism::ALL,
+    })
+    .expect("usable")
 }
 
 /// Runs both sides to the end.
@@ -75,7 +81,8 @@ fn run_with_cached_password(
     context: Context,
 ) -> Outcome {
     let mut server = server::Exchange::new(choice.mechanism, context);
-    let (client, response) = client::Exchange::start(choice, credentials, client_bindings, "fyko+d2lbbFgONRv9qkxdawL".into());
+    let (client, response) =
+        client::Exchange::start(choice, credentials, client_bindings, "fyko+d2lbbFgONRv9qkxdawL".into());
     let mut client = client.with_cached_password(salted);
     let mut step = server.respond(Some(&response));
     loop {
@@ -147,7 +154,8 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
 #[test]
 fn scram_exchange_matches_rfc_6120_section_9_1() {
     let unbound = ChannelBindings::default();
-    let choice = choice(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
+    let choice =
+        choice(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
     let nonce = "oMsTAAwAAAAMAAAANP0TAAAAAABPU0AA".to_owned();
     let (mut client, response) = client::Exchange::start(&choice, &juliet("r0m30myr0m30"), &unbound, nonce);
     assert_eq!(encode_base64(&response), "biwsbj1qdWxpZXQscj1vTXNUQUF3QUFBQU1BQUFBTlAwVEFBQUFBQUJQVTBBQQ==");
@@ -169,7 +177,8 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
         let unknown = Credentials { username: "nobody".into(), ..juliet("r0m30myr0m30") };
         for credentials in [wrong, unknown] {
             let server = context_offering(mechanism, both_bindings());
-            let failure = run(&choice(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
+            let failure =
+                run(&choice(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
             assert_eq!(failure, SaslFailure::new(SaslCondition::NotAuthorized));
         }
     }
@@ -252,7 +261,11 @@ fn malformed_plain_messages_are_refused() {
         (b"\0juliet\0", SaslCondition::NotAuthorized),
         (b"\0jul iet\0r0m30myr0m30", SaslCondition::NotAuthorized),
     ] {
-        assert_eq!(condition(&feed(Mechanism::Plain, context(both_bindings()), &[message])), Some(expected), "{message:?}");
+        assert_eq!(
+            condition(&feed(Mechanism::Plain, context(both_bindings()), &[message])),
+            Some(expected),
+            "{message:?}"
+        );
     }
 }
 
@@ -388,8 +401,12 @@ fn client_refuses_an_invalid_scram_challenge() {
         ("r=abcdef,s=c2FsdA==,i=-1", ClientError::Malformed("the iteration count")),
     ] {
         let unbound = ChannelBindings::default();
-        let (mut client, _) =
-            client::Exchange::start(&choice(&unbound, &context_offering(SHA256, both_bindings())), &juliet("x"), &unbound, "abc".into());
+        let (mut client, _) = client::Exchange::start(
+            &choice(&unbound, &context_offering(SHA256, both_bindings())),
+            &juliet("x"),
+            &unbound,
+            "abc".into(),
+        );
         assert_eq!(client.challenge(challenge.as_bytes()), Err(expected), "{challenge:?}");
     }
 }
@@ -398,7 +415,13 @@ fn client_refuses_an_invalid_scram_challenge() {
 fn client_rejects_success_without_a_valid_server_signature() {
     let unbound = ChannelBindings::default();
     let start = || {
-        client::Exchange::start(&choice(&unbound, &context_offering(SHA256, both_bindings())), &juliet("x"), &unbound, "abc".into()).0
+        client::Exchange::start(
+            &choice(&unbound, &context_offering(SHA256, both_bindings())),
+            &juliet("x"),
+            &unbound,
+            "abc".into(),
+        )
+        .0
     };
     assert_eq!(start().success(b""), Err(ClientError::NotAuthentic));
     assert_eq!(start().success(b"v=AAAA"), Err(ClientError::NotAuthentic));

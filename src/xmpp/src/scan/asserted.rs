@@ -55,6 +55,8 @@ impl Envelope {
             Ok(Ok(address)) => is_ours(&address),
             _ => true,
         };
-        self.remove_tags(|namespace, tag, bytes| !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_ours))
+        self.remove_tags(|namespace, tag, bytes| {
+            !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_ours)
+        })
     }
 }

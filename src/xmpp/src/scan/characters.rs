@@ -36,7 +36,9 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
                 ored_bytes |= byte;
                 at += 1;
             }
-            Some(_) if ored_bytes < 0x80 && BYTE_CLASSES[usize::from(bytes[start])] & NAME_START != 0 => return Ok(Some(at)),
+            Some(_) if ored_bytes < 0x80 && BYTE_CLASSES[usize::from(bytes[start])] & NAME_START != 0 => {
+                return Ok(Some(at));
+            }
             Some(_) => return check_name(&bytes[start..at]).map(|()| Some(at)),
         }
     }

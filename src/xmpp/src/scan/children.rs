@@ -55,7 +55,8 @@ fn content_without(
             Step::Root => kept_from = walk.offset(),
             Step::Child => {
                 let namespace = walk.namespace(standalone, &stream);
-                let should_remove = namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), standalone);
+                let should_remove =
+                    namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), standalone);
                 removed_at = should_remove.then(|| walk.token_start());
             }
             Step::ChildEnd => {

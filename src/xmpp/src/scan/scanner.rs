@@ -242,7 +242,8 @@ impl ItemState {
                 Some(Summary::new(kind, content))
             }
         };
-        self.element = Some(FirstLevelElement { tag: self.walk.take_tag(), content_start: self.walk.offset(), summary });
+        self.element =
+            Some(FirstLevelElement { tag: self.walk.take_tag(), content_start: self.walk.offset(), summary });
         Ok(())
     }
 
@@ -278,7 +279,7 @@ impl ItemState {
 }
 
 impl Envelope {
-    /// Reads a standalone stanza, as [`Envelope::write_alone`] writes it, as strictly as the scanner does. The stanza may be in either
+    /// Reads a standalone stanza, as [`Envelope::write_standalone`] writes it, as strictly as the scanner does. The stanza may be in either
     /// content namespace. Surrounding white space is skipped.
     ///
     /// # Errors

@@ -109,7 +109,8 @@ impl Scope {
     /// The namespace of the element with this name. Without a prefix, the default namespace.
     fn resolve(&mut self, name: QName, bytes: &[u8], stream: &Stream) -> Result<NamespaceRef, ScanError> {
         let prefix = name.prefix(bytes);
-        let namespace_ref = self.find_declaration(prefix, bytes, stream).ok_or(ScanError::NotWellFormed("a prefix is not declared"))?;
+        let namespace_ref =
+            self.find_declaration(prefix, bytes, stream).ok_or(ScanError::NotWellFormed("a prefix is not declared"))?;
         if let NamespaceRef::Stream(index) = namespace_ref {
             self.used_stream_prefixes |= 1 << index;
         }
@@ -133,7 +134,12 @@ impl Scope {
     }
 
     /// The namespace that `namespace_ref` refers to, or an empty slice for no namespace.
-    pub(super) fn namespace<'a>(&'a self, namespace_ref: NamespaceRef, bytes: &'a [u8], stream: &'a Stream) -> &'a [u8] {
+    pub(super) fn namespace<'a>(
+        &'a self,
+        namespace_ref: NamespaceRef,
+        bytes: &'a [u8],
+        stream: &'a Stream,
+    ) -> &'a [u8] {
         match namespace_ref {
             NamespaceRef::None => b"",
             NamespaceRef::Xml => ns::XML.as_bytes(),
@@ -144,7 +150,10 @@ impl Scope {
     }
 
     /// The prefixes of the stream's header that the item has used, with their namespaces.
-    pub(super) fn used_header_prefixes<'a>(&self, stream: &'a Stream) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+    pub(super) fn used_header_prefixes<'a>(
+        &self,
+        stream: &'a Stream,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         let used = self.used_stream_prefixes;
         stream.prefixes().enumerate().filter(move |(index, _)| used & (1 << index) != 0).map(|(_, declared)| declared)
     }

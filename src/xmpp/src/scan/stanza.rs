@@ -88,7 +88,11 @@ impl Summary {
         if is_payload && self.payload.is_none() {
             self.payload = Some(Name::new(namespace, as_text(name)?));
         }
-        self.flags.set(if is_content_namespace { core_child_flags(name) } else { extension_child_flags(namespace, name) });
+        self.flags.set(if is_content_namespace {
+            core_child_flags(name)
+        } else {
+            extension_child_flags(namespace, name)
+        });
         if self.kind != Kind::Iq && is_server_asserted(namespace, tag, bytes, |_| true) {
             self.flags.set(Flags::ASSERTED);
         }

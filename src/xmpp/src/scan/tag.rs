@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use smallvec::SmallVec;
 
-use super::characters::{as_text, check_characters, is_plain_value_byte, read_name, leading_whitespace};
+use super::characters::{as_text, check_characters, is_plain_value_byte, leading_whitespace, read_name};
 use super::{Limits, ScanError, reference};
 
 /// A range of an item's bytes. Items are shorter than 4 GiB: see [`super::scanner`].

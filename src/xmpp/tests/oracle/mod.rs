@@ -63,7 +63,9 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
     for item in items {
         match item {
             Item::Open(_) | Item::Close => {}
-            Item::Element(element) => assert_eq!(canonical(element), trees.next().map(canonical).expect(parser), "{parser}"),
+            Item::Element(element) => {
+                assert_eq!(canonical(element), trees.next().map(canonical).expect(parser), "{parser}")
+            }
             Item::Rejected(_) => drop(trees.next().expect(parser)),
             Item::Stanza(envelope) => {
                 let tree = stanza_tree(trees.next().expect(parser));
@@ -148,11 +150,14 @@ fn canonical(element: &Element) -> String {
 
 /// The canonical form of a stanza, without the attributes that the scan normalizes or inherits.
 fn stanza_tree(stanza: &Element) -> String {
-    canonical_with(stanza, |namespace, name| !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang")))
+    canonical_with(stanza, |namespace, name| {
+        !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang"))
+    })
 }
 
 fn canonical_with(element: &Element, include_attribute: impl Fn(&str, &str) -> bool) -> String {
-    let mut attributes: Vec<_> = element.attributes().filter(|&(namespace, name, _)| include_attribute(namespace, name)).collect();
+    let mut attributes: Vec<_> =
+        element.attributes().filter(|&(namespace, name, _)| include_attribute(namespace, name)).collect();
     attributes.sort_unstable();
     let children: Vec<String> = element
         .nodes()

@@ -16,7 +16,8 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut lost = Vec::new();
     for (owner, account) in index.accounts() {
         let archived: HashSet<_> = index.archived(owner, account).collect();
-        let missing = accepted_messages(index).filter(|it| (it.from == owner || it.to == owner) && !archived.contains(it));
+        let missing =
+            accepted_messages(index).filter(|it| (it.from == owner || it.to == owner) && !archived.contains(it));
         lost.extend(missing.map(|line| format!("{line:?} was counted and is not in the archive of {owner}")));
     }
     lost
@@ -37,7 +38,7 @@ pub(super) fn invalid_acks(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{violated_rules, line, row, set_archive};
+    use super::super::tests::{line, row, set_archive, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;

@@ -33,7 +33,11 @@ pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
         violations.extend(repeated.map(|id| format!("the id {id} occurs twice in the archive of {owner}")));
         let backwards = account.reverse_ids.as_ref().map(|ids| ids.iter().rev().collect::<Vec<_>>());
         if let Some(backwards) = backwards.filter(|backwards| *backwards != forwards) {
-            violations.push(format!("{} rows in the archive of {owner}, backwards {}", forwards.len(), backwards.len()));
+            violations.push(format!(
+                "{} rows in the archive of {owner}, backwards {}",
+                forwards.len(),
+                backwards.len()
+            ));
         }
     }
     violations
@@ -41,7 +45,7 @@ pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{violated_rules, line, row, set_archive};
+    use super::super::tests::{line, row, set_archive, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::{Account, Row};

@@ -14,10 +14,10 @@
 //! cannot confirm, but never within one session.
 
 mod durable;
-mod presence;
+mod integrity;
 mod once;
 mod ordered;
-mod integrity;
+mod presence;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -40,7 +40,7 @@ pub enum Rule {
     PresenceKept,
     /// C8: no message is altered, and none appears that was not sent.
     NothingAltered,
-    /// C9: an archive's ids increase, and paging forwards and backwards returns the same messages.
+    /// C9: no id occurs twice in an archive, and paging forwards and backwards returns the same messages.
     ArchivesConsistent,
     /// C10: the server acks no message that was not sent.
     AcksValid,
@@ -86,7 +86,8 @@ pub struct Violation {
 /// Checks a history against every rule, and returns the violations.
 pub fn check(history: &History) -> Vec<Violation> {
     let index = HistoryIndex::new(history);
-    let violations_of = |rule: Rule| rule.violations(&index).into_iter().map(move |description| Violation { rule, description });
+    let violations_of =
+        |rule: Rule| rule.violations(&index).into_iter().map(move |description| Violation { rule, description });
     Rule::ALL.into_iter().flat_map(violations_of).collect()
 }
 

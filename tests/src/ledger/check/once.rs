@@ -28,7 +28,7 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{violated_rules, line, row};
+    use super::super::tests::{line, row, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;

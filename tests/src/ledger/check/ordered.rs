@@ -15,7 +15,8 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
         }
         let received =
             account.events.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None });
-        violations.extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} came behind {newest}")));
+        violations
+            .extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} came behind {newest}")));
     }
     violations
 }
@@ -36,12 +37,15 @@ fn out_of_order(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{violated_rules, row, set_archive};
+    use super::super::tests::{row, set_archive, violated_rules};
     use crate::ledger::check::Rule;
 
     #[test]
     fn reordered_messages_are_a_violation() {
         assert_eq!(violated_rules(|_, two| two.events.swap(0, 2)), [Rule::InOrder, Rule::InOrder]);
-        assert_eq!(violated_rules(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])), [Rule::InOrder]);
+        assert_eq!(
+            violated_rules(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])),
+            [Rule::InOrder]
+        );
     }
 }

@@ -5,7 +5,7 @@ use vesta_tests::deployment::{Access, Cluster, DOMAIN, PASSWORD, Single};
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{Api, new_user, options, wait_for_text, to_xml};
+use super::{Api, new_user, options, to_xml, wait_for_text};
 
 const ROMEO: &str = "romeo@vesta.example";
 const JULIET: &str = "juliet@vesta.example";
@@ -27,8 +27,11 @@ async fn check_all_commands(api: &Api, access: &Access) {
 
 async fn check_account_commands(api: &Api, access: &Access) {
     for name in ["paris", "peter", "prince"] {
-        api.request_ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": PASSWORD, "name": name }))
-            .await;
+        api.request_ok(
+            "POST /users",
+            json!({ "account": format!("{name}@{DOMAIN}"), "password": PASSWORD, "name": name }),
+        )
+        .await;
     }
     assert_eq!(api.request("POST /users", json!({ "account": ROMEO, "password": "x" })).await.0, 409);
     let first = api.get("/users?search=P&limit=2").await;
@@ -47,7 +50,8 @@ async fn check_account_commands(api: &Api, access: &Access) {
     api.request_ok(&format!("DELETE {paris}/lock"), Value::Null).await;
     assert!(Box::pin(can_log_in()).await);
     api.request_ok(&format!("PUT {paris}/password"), json!({ "password": "s3cret" })).await;
-    api.request_ok(&format!("PUT {paris}/roster/{JULIET}"), json!({ "subscription": "to", "groups": ["Verona"] })).await;
+    api.request_ok(&format!("PUT {paris}/roster/{JULIET}"), json!({ "subscription": "to", "groups": ["Verona"] }))
+        .await;
     assert_eq!(api.column(&format!("{paris}/roster"), "subscription").await, ["to"]);
     api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": "Suitors" })).await;
     api.request_ok(&format!("POST /domains/{DOMAIN}/groups/Suitors/members"), json!({ "accounts": ["paris"] })).await;
@@ -142,7 +146,8 @@ async fn check_statistics_commands(api: &Api) {
 fn commands_work_in_a_single_process() {
     run(async {
         let server = Single::start_with(&options("storage.search_index = true")).await;
-        Box::pin(check_all_commands(&Api::new(&server.process, &server.access, "administrator").await, &server.access)).await;
+        Box::pin(check_all_commands(&Api::new(&server.process, &server.access, "administrator").await, &server.access))
+            .await;
     });
 }
 
@@ -170,7 +175,12 @@ fn ctl_prints_json_and_reports_failures_by_exit_code() {
         assert_eq!(json("--json user show nobody@vesta.example").await["error"]["kind"], "not-found");
         assert!(json("cluster status --json").await["routers"].is_array());
         ctl("setting set limits.roster_items 7").await.expect_success();
-        assert!(ctl("setting list --search roster_items").await.expect_success().contains("limits.roster_items\t7\tdatabase"));
+        assert!(
+            ctl("setting list --search roster_items")
+                .await
+                .expect_success()
+                .contains("limits.roster_items\t7\tdatabase")
+        );
         for (line, code) in
             [("user show nobody@vesta.example", 1), ("user lock", 2), ("setting set limits.roster_items many", 64)]
         {

@@ -95,7 +95,8 @@ fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
             assert_eq!(send(log_in(&urls[attempt % 3], "wrong")).await.status(), 401);
         }
         assert_eq!(send(log_in(&urls[1], PASSWORD)).await.status(), 429);
-        let warnings = cluster.access.ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
+        let warnings =
+            cluster.access.ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
         assert!(cluster.routers.iter().all(|router| warnings.contains(&router.name)), "{warnings}");
         cluster.access.ctl_with_retry(&["user", "passwd", ANN], "another\n").await;
         assert_eq!(status(&urls[0]).await, 401);

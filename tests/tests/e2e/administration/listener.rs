@@ -90,7 +90,10 @@ fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
             assert_eq!(get("/plugins/restapi/v1/users", format!("2001:db8:2::{number}")).await, expected);
             // An exempt address may fail logins for many different accounts. It is still throttled per account, and for the API secret.
             assert_eq!(try_wrong_password(&http, &url, "2001:db8:e::1", &account).await, 401);
-            assert_eq!(try_wrong_password(&http, &url, "2001:db8:e::1", ANN).await, if number <= 10 { 401 } else { 429 });
+            assert_eq!(
+                try_wrong_password(&http, &url, "2001:db8:e::1", ANN).await,
+                if number <= 10 { 401 } else { 429 }
+            );
             assert_eq!(get("/plugins/restapi/v1/users", "2001:db8:e::1".into()).await, expected);
         }
         for number in 1..=201 {
@@ -110,13 +113,18 @@ fn one_address_cannot_take_all_connections() {
             let header = format!("PROXY TCP6 2001:db8::{number} 2001:db8:f::1 1 2\r\n");
             for (source, header, expected) in [(2, "", expected), (1, &header, expected), (4, "", Some(200))] {
                 let mut stream = connect(source, address).await;
-                assert_eq!(response_status(&mut stream, &format!("{header}{LIVENESS_REQUEST}")).await, expected, "{source}, {number}");
+                assert_eq!(
+                    response_status(&mut stream, &format!("{header}{LIVENESS_REQUEST}")).await,
+                    expected,
+                    "{source}, {number}"
+                );
                 open_connections.push(stream);
             }
         }
         assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
         open_connections.clear();
-        until("room for the address", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await).await;
+        until("room for the address", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await)
+            .await;
     });
 }
 
@@ -143,8 +151,10 @@ fn connections_beyond_the_rate_are_closed() {
         let server = Single::start_with(&options("limits.connections_per_second = 0.1")).await;
         let address = console_address(&server.process);
         assert_eq!(response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await, Some(200));
-        until("a refusal", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(()))
-            .await;
+        until("a refusal", async || {
+            response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(())
+        })
+        .await;
         assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
     });
 }
@@ -161,7 +171,10 @@ fn a_banned_address_can_only_list_and_lift_bans() {
         for (client, expected) in [("2001:db8::2", 403), ("2001:db8:1::1", 401), ("192.0.2.7", 401)] {
             assert_eq!(try_wrong_password(&http, &url, client, ANN).await, expected, "{client}");
         }
-        assert_eq!(response_status(&mut connect(2, console_address(&server.process)).await, LIVENESS_REQUEST).await, Some(403));
+        assert_eq!(
+            response_status(&mut connect(2, console_address(&server.process)).await, LIVENESS_REQUEST).await,
+            Some(403)
+        );
         assert_eq!(api.request("GET /domains", Value::Null).await.0, 403);
         api.request_ok("DELETE /bans/127.0.0.1", Value::Null).await;
         api.get("/domains").await;
@@ -176,7 +189,10 @@ fn automatic_ban_also_applies_to_the_console() {
         config.password = "wrong".into();
         assert!(vesta_client::Client::connect(config).await.is_err());
         let address = console_address(&server.process);
-        until("the ban", async || response_status(&mut connect(1, address).await, LIVENESS_REQUEST).await.filter(|it| *it == 403)).await;
+        until("the ban", async || {
+            response_status(&mut connect(1, address).await, LIVENESS_REQUEST).await.filter(|it| *it == 403)
+        })
+        .await;
     });
 }
 
@@ -194,7 +210,8 @@ fn client_trusting(certificate: &Path, name: &str) -> Option<reqwest::Client> {
 /// Waits until the console presents this certificate for the server name `name`.
 async fn wait_for_certificate(process: &Process, certificate: &Path, name: &str) {
     let url = format!("https://{name}:{}/assets/console.css", console_address(process).port());
-    let response = until("the certificate", async || client_trusting(certificate, name)?.get(&url).send().await.ok()).await;
+    let response =
+        until("the certificate", async || client_trusting(certificate, name)?.get(&url).send().await.ok()).await;
     assert_eq!(response.status(), 200);
 }
 
@@ -220,7 +237,8 @@ fn https_serves_current_host_certificates_in_one_process() {
 fn https_serves_current_host_certificates_on_a_router() {
     run(async {
         let cluster = Cluster::start_with(&https_options("")).await;
-        check_host_certificates(&cluster.routers[1].process, &cluster.access, &cluster.routers[1].data_directory()).await;
+        check_host_certificates(&cluster.routers[1].process, &cluster.access, &cluster.routers[1].data_directory())
+            .await;
     });
 }
 

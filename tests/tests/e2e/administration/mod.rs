@@ -21,7 +21,10 @@ use vesta_tests::process::Process;
 const OTHER_DOMAIN: &str = "other.example";
 
 fn options(overrides: &str) -> Options {
-    Options { hosts: vec![OTHER_DOMAIN.into()], ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}")) }
+    Options {
+        hosts: vec![OTHER_DOMAIN.into()],
+        ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}"))
+    }
 }
 
 pub fn console_url(process: &Process) -> String {

@@ -82,7 +82,10 @@ fn objects_round_trip_and_patch_changes_only_the_given_fields() {
             assert_eq!(api.request(&format!("PATCH {path}"), json!({ "titel": "x" })).await.0, StatusCode::BAD_REQUEST);
             assert_eq!(api.request(&format!("GET {path}x"), Value::Null).await.0, StatusCode::NOT_FOUND, "{path}");
         }
-        assert_eq!(api.request_ok(&format!("PATCH /roles/{romeo}"), json!({ "domain": "" })).await["domain"], Value::Null);
+        assert_eq!(
+            api.request_ok(&format!("PATCH /roles/{romeo}"), json!({ "domain": "" })).await["domain"],
+            Value::Null
+        );
         assert_eq!(api.request("PATCH /rules/quiet", json!({ "name": "loud" })).await.0, StatusCode::BAD_REQUEST);
         assert_eq!(api.request_ok("POST /domains", json!({ "name": "new.example" })).await["source"], "database");
         assert_eq!(api.get("/domains/new.example").await, json!({ "name": "new.example", "source": "database" }));
@@ -92,7 +95,11 @@ fn objects_round_trip_and_patch_changes_only_the_given_fields() {
 async fn check_lists(api: &Api) {
     let owner = format!("anna@{DOMAIN}");
     for name in ["hannah", "anna", "joann_a", "bob"] {
-        api.request_ok("POST /users", json!({ "account": format!("{name}@{DOMAIN}"), "password": "wherefore art thou" })).await;
+        api.request_ok(
+            "POST /users",
+            json!({ "account": format!("{name}@{DOMAIN}"), "password": "wherefore art thou" }),
+        )
+        .await;
         api.request_ok("POST /rooms", json!({ "room": format!("{name}@rooms.{DOMAIN}"), "owner": [owner] })).await;
         api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": name })).await;
         api.request_ok(&format!("POST /domains/{DOMAIN}/nodes"), json!({ "node": name })).await;

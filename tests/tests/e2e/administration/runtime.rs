@@ -14,8 +14,11 @@ fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
         let mut cluster = Cluster::start_with(&options("modules.announcements.welcome = ''")).await;
         let api = Api::new(&cluster.routers[1].process, &cluster.access, "administrator").await;
         api.request_ok("POST /domains", json!({ "name": "new.example" })).await;
-        api.request_ok("PUT /settings/modules.announcements.motd", json!({ "domain": "new.example", "value": "Good morrow" }))
-            .await;
+        api.request_ok(
+            "PUT /settings/modules.announcements.motd",
+            json!({ "domain": "new.example", "value": "Good morrow" }),
+        )
+        .await;
         assert_eq!(api.request("PUT /settings/modules.announcements.welcome", json!({ "value": "Hi" })).await.0, 409);
         for router in &cluster.routers {
             let api = Api::new(&router.process, &cluster.access, "viewer").await;

@@ -4,7 +4,7 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
-use super::{new_user, options, wait_for_text, to_xml};
+use super::{new_user, options, to_xml, wait_for_text};
 
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
 

@@ -5,11 +5,14 @@ use std::net::SocketAddr;
 use tokio::net::TcpStream;
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{ProcessOptions, Process, system_program};
+use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::raw::RawConnection;
 use vesta_tests::{http, run, until};
 
-use super::{ROOM, wait_until_connected, groupchat, launch_system_program, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
+use super::{
+    ROOM, groupchat, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    wait_until_connected, world_writable_directory, write_file,
+};
 use crate::federation::user::{User, xml};
 use crate::plugins::{ctl, online};
 
@@ -185,8 +188,11 @@ fn the_bridge_logs_in_with_sasl() {
         owner.send("PRIVMSG NickServ :REGISTER sesame-1234 a@example.com\r\n").await;
         owner.read_until("registered").await;
 
-        let (single, file) =
-            start_server_with_bridge_config("irc", &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'")).await;
+        let (single, file) = start_server_with_bridge_config(
+            "irc",
+            &format!("url = 'irc://{clients}'\naccount = 'relay'\npassword = 'wrong'"),
+        )
+        .await;
         let mut bridge = start_bridge("irc", &file);
         wait_for_state(&single.access, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))

@@ -8,7 +8,10 @@ use vesta_tests::process::{run_program, vesta};
 use vesta_tests::{http, run, until};
 use vesta_xmpp::{Element, ns};
 
-use super::{ROOM, wait_until_connected, groupchat, launch, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
+use super::{
+    ROOM, groupchat, launch, start_bridge, start_server_with_bridge_config, wait_for_state, wait_until_connected,
+    world_writable_directory, write_file,
+};
 use crate::federation::user::{User, xml};
 use crate::plugins::online;
 
@@ -178,7 +181,10 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         juliet.expect(&["\"type\":\"m.room.redaction\"", event]).await;
         juliet.send(&format!("redact/{matrix_event_id}"), json!({})).await;
         romeo
-            .expect(&["Juliet C.", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&bridged_message))])
+            .expect(&[
+                "Juliet C.",
+                &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&bridged_message)),
+            ])
             .await;
 
         // Files are shared in both directions.
@@ -204,7 +210,8 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         assert!(download.read(&mut [0; 1024]).await.unwrap() > 0);
         download
             .write_all(
-                &[format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", IMAGE_BYTES.len()).as_bytes(), IMAGE_BYTES].concat(),
+                &[format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", IMAGE_BYTES.len()).as_bytes(), IMAGE_BYTES]
+                    .concat(),
             )
             .await
             .unwrap();

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use serde_json::Value;
 use vesta_tests::deployment::{Access, DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{ProcessOptions, Process, system_program};
+use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::until;
 
 use crate::login::ctl_json;
@@ -32,8 +32,13 @@ fn world_writable_directory() -> tempfile::TempDir {
 
 async fn launch(program: &Path, arguments: &[&str], directory: &Path, listen_address: SocketAddr) -> Process {
     let name = program.file_name().and_then(|it| it.to_str()).expect("a plain name");
-    let mut process =
-        Process::start_program(name, program, arguments, &directory.join(format!("{name}.log")), &ProcessOptions::default());
+    let mut process = Process::start_program(
+        name,
+        program,
+        arguments,
+        &directory.join(format!("{name}.log")),
+        &ProcessOptions::default(),
+    );
     until(name, async || {
         assert!(process.is_running(), "{}", process.log());
         tokio::net::TcpStream::connect(listen_address).await.ok()
@@ -42,13 +47,19 @@ async fn launch(program: &Path, arguments: &[&str], directory: &Path, listen_add
     process
 }
 
-pub async fn launch_system_program(program: &str, arguments: &[&str], directory: &Path, listen_address: SocketAddr) -> Process {
+pub async fn launch_system_program(
+    program: &str,
+    arguments: &[&str],
+    directory: &Path,
+    listen_address: SocketAddr,
+) -> Process {
     launch(&system_program(program), arguments, directory, listen_address).await
 }
 
 /// Waits until the only bridge's row in `vesta ctl bridge list` satisfies `predicate`, and returns the row.
 async fn wait_for_state(access: &Access, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
-    until(description, async || Some(ctl_json(access, "bridge list").await["items"][0].clone()).filter(&predicate)).await
+    until(description, async || Some(ctl_json(access, "bridge list").await["items"][0].clone()).filter(&predicate))
+        .await
 }
 
 async fn wait_until_connected(access: &Access) {

@@ -6,13 +6,16 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use vesta_tests::deployment::{Access, DOMAIN, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{ProcessOptions, Process, run_program, system_program};
+use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
 use vesta_tests::run;
 
-use super::{ROOM, wait_until_connected, groupchat, launch_system_program, world_writable_directory, start_server_with_bridge_config, start_bridge, wait_for_state, write_file};
+use super::{
+    ROOM, groupchat, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    wait_until_connected, world_writable_directory, write_file,
+};
 use crate::federation::user::{User, xml};
-use crate::plugins::{ctl, online};
 use crate::fixtures::address;
+use crate::plugins::{ctl, online};
 
 const PUBSUB: &str = "pubsub.vesta.example";
 
@@ -36,15 +39,20 @@ impl Broker {
             tls.port()
         );
         write_file(directory.path(), "mosquitto.conf", &config);
-        let mut broker =
-            Self { process: None, tls_settings: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file), directory, plain_address };
+        let mut broker = Self {
+            process: None,
+            tls_settings: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file),
+            directory,
+            plain_address,
+        };
         broker.resume().await;
         broker
     }
 
     async fn resume(&mut self) {
         let config = self.directory.path().join("mosquitto.conf").display().to_string();
-        self.process = Some(launch_system_program("mosquitto", &["-c", &config], self.directory.path(), self.plain_address).await);
+        self.process =
+            Some(launch_system_program("mosquitto", &["-c", &config], self.directory.path(), self.plain_address).await);
     }
 
     async fn stop(&mut self) {
@@ -62,8 +70,10 @@ impl Broker {
 
     /// Starts `mosquitto_sub` with a persistent session. Its output has one line per message.
     async fn subscribe(&self, name: &str, arguments: &str) -> Process {
-        let arguments =
-            format!("-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}", self.plain_address.port());
+        let arguments = format!(
+            "-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}",
+            self.plain_address.port()
+        );
         let log = self.directory.path().join(format!("{name}.log"));
         let mut process = Process::start_program(
             name,
@@ -171,7 +181,8 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
             "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
             address("juliet")
         );
-        let (mut single, file) = start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
+        let (mut single, file) =
+            start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
         single.access.add_user(&address("juliet")).await;
         let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
         wait_until_connected(&single.access).await;
@@ -208,7 +219,10 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
             numbers.insert(juliet.expect(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
         }
         assert!(
-            romeo.send_iq(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>")).await.contains(">kept<")
+            romeo
+                .send_iq(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>"))
+                .await
+                .contains(">kept<")
         );
     });
 }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use vesta_client::component::{Component, Link};
 use vesta_client::{Backoff, Error, stanza};
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{run, until, within};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
@@ -79,7 +79,8 @@ fn a_component_serves_its_own_domain_and_reconnects() {
             (COMPONENT, ns::PING, "'result'"),
             (COMPONENT, "urn:other", "<service-unavailable"),
         ] {
-            let answer = romeo.send_iq(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
+            let answer =
+                romeo.send_iq(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
             assert!(answer.contains(expected), "{answer}");
         }
         let account = Jid::parse(&romeo.bare).unwrap();
@@ -227,7 +228,10 @@ fn component_gets_only_granted_privileges_and_delegations() {
 
         for to in [String::new(), format!("to='{DOMAIN}'"), format!("to='{}'", address("juliet"))] {
             assert!(
-                romeo.send_iq(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>").await.contains(">42<"),
+                romeo
+                    .send_iq(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>")
+                    .await
+                    .contains(">42<"),
                 "{to}"
             );
         }
@@ -237,7 +241,10 @@ fn component_gets_only_granted_privileges_and_delegations() {
         })
         .await;
         assert!(
-            romeo.send_iq("type='get'", "<question xmlns='urn:example:oracle'/>").await.contains("<service-unavailable")
+            romeo
+                .send_iq("type='get'", "<question xmlns='urn:example:oracle'/>")
+                .await
+                .contains("<service-unavailable")
         );
     });
 }

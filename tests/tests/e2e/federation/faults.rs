@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, Options, free_address};
 use vesta_tests::{http, run, until};
 
 use super::user::{User, exercise_features};
-use super::{TestCa, Site, peer_status};
+use super::{Site, TestCa, peer_status};
 
 const OUTAGE: Duration = Duration::from_secs(60);
 
@@ -30,9 +30,11 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &ca));
         let (mut verona, mut mantua) =
             (cluster(&verona, &mantua, &ca, false).await, cluster(&mantua, &verona, &ca, true).await);
-        exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1)).await;
+        exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1))
+            .await;
 
-        let connected_manager = usize::from(peer_status(&verona.access, "mantua.test").await["managers"][0] == "manager-1");
+        let connected_manager =
+            usize::from(peer_status(&verona.access, "mantua.test").await["managers"][0] == "manager-1");
         let (mut sender, sent) =
             (User::online(verona.access.client("romeo@verona.test", 1 - connected_manager)).await, Cell::new(0));
         let traffic = async {

@@ -8,13 +8,13 @@ use tokio::process::Command;
 use vesta_client::{Config, Security, Trust};
 use vesta_tests::deployment::{Certificate, PASSWORD, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, Process, system_program, vesta};
+use vesta_tests::process::{Process, ProcessOptions, system_program, vesta};
 use vesta_tests::raw::RawConnection;
 use vesta_tests::{sandbox, until};
 
 use super::components::{COMPONENT, options};
 use super::user::{User, exercise_features};
-use super::{TestCa, Site, peer_status};
+use super::{Site, TestCa, peer_status};
 use crate::fixtures::address;
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
@@ -116,7 +116,8 @@ fn ejabberd(
         if is_dialback { ", mod_s2s_dialback: {}" } else { "" }
     );
     let libraries = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
-    let (config, log) = (write_file(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
+    let (config, log) =
+        (write_file(directory, "ejabberd.yml", &config), format!("{}/ejabberd.log", directory.display()));
     let environment = [
         ("ERL_LIBS", &*libraries),
         ("EJABBERD_CONFIG_PATH", &config),
@@ -148,7 +149,8 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
         } else {
             ("xmpp-server", "mantua.example", S2S_PORT)
         };
-        let _dns = start_dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), peer_record]).await;
+        let _dns =
+            start_dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), peer_record]).await;
         let certificate = issuer.issue("mantua.example", &[]);
         let server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
         let verona =
@@ -229,8 +231,12 @@ fn biboumi_bridges_a_room_to_irc() {
         let single = Single::start_with(&options(listen, "")).await;
         let directory = single.directory();
         let config = "[Global]\nName = irc.example\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = hello\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
-        let _ngircd =
-            launch("ngircd", &["--nodaemon", "--config", &write_file(directory, "ngircd.conf", config)], directory, &[]);
+        let _ngircd = launch(
+            "ngircd",
+            &["--nodaemon", "--config", &write_file(directory, "ngircd.conf", config)],
+            directory,
+            &[],
+        );
         let config = format!(
             "hostname={COMPONENT}\npassword=secret\nport={}\nidentd_port=0\ndb_name={}/biboumi.db\n",
             listen.port(),

@@ -7,7 +7,7 @@ use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
 use super::user::{User, exercise_features, xml};
-use super::{TestCa, Site, peer_status};
+use super::{Site, TestCa, peer_status};
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
@@ -23,7 +23,8 @@ fn users_chat_across_servers_with_certificates() {
     run(async {
         let ca = TestCa::new("CA");
         let [verona, mantua] = start_pair(&ca, "").await;
-        let [mut romeo, mut juliet] = exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
+        let [mut romeo, mut juliet] =
+            exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
         assert_eq!(peer_status(&verona.access, "mantua.test").await["outgoing"], "certificate");
         let steps = verona.access.ctl(&["federation", "test", "mantua.test"], "").await.expect_success();
         assert!(steps.contains("bidirectional, stream management, deduplication"), "{steps}");
@@ -40,7 +41,10 @@ fn users_chat_across_servers_with_certificates() {
         romeo.send_iq(service, &pubsub("<create node='news'/>")).await;
         juliet.send_iq(service, &pubsub(&format!("<subscribe node='news' jid='{JULIET}'/>"))).await;
         romeo
-            .send_iq(service, &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"))
+            .send_iq(
+                service,
+                &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"),
+            )
             .await;
         juliet.expect(&["from='pubsub.verona.test'", ">banished<"]).await;
 
@@ -97,8 +101,10 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
         mantua.process.terminate().await;
         let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
         (0..300).for_each(|number| romeo.chat(JULIET, &number.to_string()));
-        until("all to be queued", async || (peer_status(&verona.access, "mantua.test").await["queued"] == 300).then_some(()))
-            .await;
+        until("all to be queued", async || {
+            (peer_status(&verona.access, "mantua.test").await["queued"] == 300).then_some(())
+        })
+        .await;
         // This write commits after the queue's writes, so its response shows that the queue is on disk.
         romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
         verona.process.kill().await;
@@ -134,7 +140,11 @@ fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
         romeo.expect(&["id='silent'", "<remote-server-timeout"]).await;
         romeo.expect(&["id='denied'", "<remote-server-not-found"]).await;
         romeo.expect(&["id='private'", "<remote-server-not-found"]).await;
-        assert!(peer_status(&verona.access, "127.0.0.1").await["description"].to_string().contains("only private addresses"));
+        assert!(
+            peer_status(&verona.access, "127.0.0.1").await["description"]
+                .to_string()
+                .contains("only private addresses")
+        );
 
         romeo.join_room("garden@rooms.verona.test", "romeo").await;
         juliet.join_room("garden@rooms.verona.test", "juliet").await;

@@ -66,7 +66,10 @@ async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     assert!(reader_node.subscribe().await?);
     let item = Item { id: owner_node.publish(None, payload.clone()).await?, payload: Some(payload.clone()) };
     assert_eq!(next(&mut notifications).await.change, Change::Published(item.clone()));
-    assert_eq!((reader_node.items(None).await?, reader_node.item(&item.id).await?), (vec![item.clone()], Some(item.clone())));
+    assert_eq!(
+        (reader_node.items(None).await?, reader_node.item(&item.id).await?),
+        (vec![item.clone()], Some(item.clone()))
+    );
     owner_node.retract(&item.id).await?;
     assert_eq!(next(&mut notifications).await.change, Change::Retracted(item.id));
     reader_node.unsubscribe().await?;
@@ -144,7 +147,8 @@ pub async fn next_chat(messages: &mut vesta_client::extension::Subscription<mess
 }
 
 async fn check_messages(romeo: &User, juliet: &User) -> Outcome {
-    let (mut romeo_messages, mut juliet_messages, kind, to) = (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
+    let (mut romeo_messages, mut juliet_messages, kind, to) =
+        (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
     romeo.send(message::chat_state(kind, to(), ChatState::Composing)).await?;
     assert_eq!(next_chat(&mut juliet_messages).await.state, Some(ChatState::Composing));
     romeo.chat(to(), "Helo").await?;

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vesta_client::calls::CallEvent;
-use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::{run, within};
 
 use super::programs::start_example;

@@ -47,7 +47,8 @@ fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
     run(Box::pin(async {
         let server = Server::vesta("").await;
         let ((romeo, juliet), downloads) = (server.romeo_and_juliet().await, tempfile::tempdir().unwrap());
-        let (letter, mut messages) = (write_file(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
+        let (letter, mut messages) =
+            (write_file(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
         Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
         let link = next(&mut messages).await.body.unwrap();
         assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use vesta_client::files::{Options, Protocol};
 use vesta_tests::deployment::{DOMAIN, PASSWORD};
-use vesta_tests::process::{ProcessOptions, Process, run_program};
+use vesta_tests::process::{Process, ProcessOptions, run_program};
 use vesta_tests::{run, within};
 
 use super::files::{content, file, options};

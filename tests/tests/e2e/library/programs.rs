@@ -7,7 +7,7 @@ use vesta_client::xmpp::PresenceType::Available;
 use vesta_client::xmpp::StanzaType::Presence;
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_tests::deployment::{DOMAIN, PASSWORD, free_address};
-use vesta_tests::process::{ProcessOptions, Process, binary, run_program, vesta_with};
+use vesta_tests::process::{Process, ProcessOptions, binary, run_program, vesta_with};
 use vesta_tests::{run, until};
 
 use super::apis::next_chat;
@@ -26,7 +26,13 @@ pub fn start_example(server: &Server, name: &str, arguments: &[&str]) -> Process
         ["XMPP_ACCOUNT", "XMPP_PASSWORD", "XMPP_SERVER", "XMPP_CA"].map(String::from).into_iter().zip(login).collect();
     let program = std::env::current_exe().expect("a path").with_file_name("../examples").join(name);
     let log = server.single().directory().join(format!("{name}.log"));
-    Process::start_program(name, &program, arguments, &log, &ProcessOptions { environment, ..ProcessOptions::default() })
+    Process::start_program(
+        name,
+        &program,
+        arguments,
+        &log,
+        &ProcessOptions { environment, ..ProcessOptions::default() },
+    )
 }
 
 /// Checks that the bot echoes a message, which is stored offline until the bot logs in.
@@ -127,7 +133,9 @@ fn the_tutorials_bot_builds_from_a_git_url() {
         juliet.close().await;
         assert_bot_echoes(
             &server,
-            |arguments| Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &ProcessOptions::default()),
+            |arguments| {
+                Process::start_program("bot", &target.join("debug/bot"), arguments, &log, &ProcessOptions::default())
+            },
             &romeo,
         )
         .await;
@@ -182,8 +190,10 @@ fn vesta_send_uploads_a_file_for_an_account() {
     run(Box::pin(async {
         let https = free_address(None);
         let directory = tempfile::tempdir().unwrap();
-        let issued =
-            vesta_tests::deployment::Certificate::generate_for(directory.path(), vec![DOMAIN.into(), "127.0.0.1".into()]);
+        let issued = vesta_tests::deployment::Certificate::generate_for(
+            directory.path(),
+            vec![DOMAIN.into(), "127.0.0.1".into()],
+        );
         let (ca, key) = (issued.certificate.display().to_string(), issued.key.display().to_string());
         let settings = format!(
             "web.https = ['{https}']\nweb.public_url = 'https://{https}'\nhosts = [{{ domain = '{DOMAIN}', certificate = '{ca}', key = '{key}' }}]"

@@ -46,7 +46,10 @@ impl Server {
         let directory = tempfile::tempdir().expect("a directory");
         let script_output = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
         let address = |name| {
-            script_output.split_whitespace().find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok()).expect(name)
+            script_output
+                .split_whitespace()
+                .find_map(|it| it.strip_prefix(name)?.parse::<SocketAddr>().ok())
+                .expect(name)
         };
         let (port, trust) = (
             address("http=").port(),

@@ -28,7 +28,11 @@ async fn exchange_messages(config: Config, romeo: &User) {
 
 pub async fn check(server: &Server, romeo: &User) {
     for url in &server.urls {
-        exchange_messages(server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url), romeo).await;
+        exchange_messages(
+            server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url),
+            romeo,
+        )
+        .await;
         assert!(Client::connect(Config { require_tls: true, ..server.config("juliet").with_url(url) }).await.is_err());
     }
 }

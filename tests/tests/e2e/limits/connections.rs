@@ -43,7 +43,8 @@ async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
 /// Uploads a file of `size` bytes, and returns its download path.
 async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     let [put, get] = request_slot(player, size).await;
-    let response = send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
+    let response =
+        send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
     assert!(response.contains("201"), "{response}");
     get
 }
@@ -63,8 +64,8 @@ pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, na
                 .await
         }
         "a stream header's prefixes and language" => {
-            let header =
-                stream_header(DOMAIN).replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
+            let header = stream_header(DOMAIN)
+                .replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
             send(1, xmpp, &header).await.read_until("</stream:stream>").await
         }
         "connections before login" => {
@@ -101,7 +102,8 @@ pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, na
             refusal
         }
         "downloads in progress" => {
-            let get = request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
+            let get =
+                request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
             let mut last = String::new();
             for _ in 0..129 {
                 assert!(stalled.is_empty() || last.contains("200"), "{last}");

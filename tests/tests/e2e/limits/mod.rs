@@ -31,7 +31,7 @@ const TESTED_ELSEWHERE: [(&str, &str); 33] = [
     ("a response to a request", "a_long_response_arrives"),
     ("a page of a list", "a_page_is_cut_by_the_written_size"),
     ("a room's messages of more than 4 KiB", "large_messages_of_all_accounts_together"),
-    ("`modules.push.registrations_max`", "a_further_registration_replaces_the_oldest"),
+    ("`modules.push.registrations_max`", "registration_over_the_limit_replaces_the_oldest"),
     ("`federation.stanzas_per_second`", "a_peer_ahead_of_its_rate"),
     ("`limits.connections`", "total_connection_limit_applies_across_addresses"),
     ("`limits.memory`", "f22_low_memory_refuses_new_logins_and_keeps_existing_sessions"),
@@ -162,7 +162,8 @@ fn each_limit_refuses_clearly_while_others_are_served() {
 #[test]
 fn the_table_has_the_defaults_and_names_existing_tests() {
     run(async {
-        let defaults: toml::Value = toml::from_str(&vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
+        let defaults: toml::Value =
+            toml::from_str(&vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
         for [name, default, _] in rows().into_iter().filter(|[name, ..]| name.starts_with('`')) {
             let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
             assert_eq!(value.to_string().trim_matches('"'), default, "{name}");

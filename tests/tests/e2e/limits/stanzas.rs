@@ -11,8 +11,9 @@ use crate::login::to_xml;
 async fn send_and_get_answer(player: &mut Player, stanza: &str) -> Element {
     let id = player.fresh_id();
     player.try_send(&stanza.replacen("ID", &id, 1)).await;
-    let is_answer =
-        |it: &Element| it.is(ns::STREAM, "error") || it.attribute("id").is_some_and(|answer_id| answer_id.starts_with(&id));
+    let is_answer = |it: &Element| {
+        it.is(ns::STREAM, "error") || it.attribute("id").is_some_and(|answer_id| answer_id.starts_with(&id))
+    };
     player.wait_for(&stanza.chars().take(80).collect::<String>(), is_answer).await
 }
 
@@ -31,7 +32,12 @@ async fn answer_to_last(player: &mut Player, stanzas: impl IntoIterator<Item = S
 
 /// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
 /// bounces.
-async fn bounce_of_last_message(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
+async fn bounce_of_last_message(
+    player: &mut Player,
+    to: impl Fn(usize) -> String,
+    accepted: usize,
+    body: &str,
+) -> String {
     for number in 0..=accepted {
         player
             .send(&format!("<message type='chat' id='{number}' to='{}'><body>{body}</body></message>", to(number)))
@@ -83,9 +89,9 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             }
             vec![format!("<presence id='ID' to='{}@{DOMAIN}'/>", filler(1_000))]
         }
-        "limits.roster_items" => {
-            repeat_with_index(41, |at| iq_set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>")))
-        }
+        "limits.roster_items" => repeat_with_index(41, |at| {
+            iq_set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'/></query>"))
+        }),
         "a roster's addresses, names and groups" => {
             let groups = repeat_with_index(100, |at| format!("<group>{at:0>1000}</group>")).concat();
             repeat_with_index(16, |at| {
@@ -96,15 +102,15 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
         "modules.private.bytes_max" => {
             vec![iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
         }
-        "modules.private.elements_max" => {
-            repeat_with_index(3, |at| iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'>.</a></query>")))
-        }
+        "modules.private.elements_max" => repeat_with_index(3, |at| {
+            iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a{at}'>.</a></query>"))
+        }),
         "modules.vcard.bytes_max" => {
             vec![iq_set("", format!("<vCard xmlns='vcard-temp'><FN>{}</FN></vCard>", filler(1_000)))]
         }
-        "modules.blocking.items_max" => {
-            repeat_with_index(201, |at| iq_set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>")))
-        }
+        "modules.blocking.items_max" => repeat_with_index(201, |at| {
+            iq_set("", format!("<block xmlns='urn:xmpp:blocking'><item jid='b{at}@a'/></block>"))
+        }),
         "a block list" => repeat_with_index(2, |request| {
             let items = repeat_with_index(70, |at| format!("<item jid='{at:0>1000}@a/{request:0>1000}'/>")).concat();
             iq_set("", format!("<block xmlns='urn:xmpp:blocking'>{items}</block>"))
@@ -123,12 +129,14 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
             let jids = repeat_with_index(3, |at| format!("<jid>p{at}@a</jid>")).concat();
             vec![iq_set("", format!("<prefs xmlns='{}' default='always'><always>{jids}</always></prefs>", ns::ARCHIVE))]
         }
-        "modules.invitations.open_max" => {
-            repeat_with_index(3, |_| iq_set(DOMAIN, format!("<command xmlns='{}' node='urn:xmpp:invite#invite'/>", ns::COMMANDS)))
-        }
+        "modules.invitations.open_max" => repeat_with_index(3, |_| {
+            iq_set(DOMAIN, format!("<command xmlns='{}' node='urn:xmpp:invite#invite'/>", ns::COMMANDS))
+        }),
         "modules.upload.file_bytes_max" => vec![slot_request(20_000_001)],
         "modules.upload.account_bytes_max" => [20_000_000, 20_000_000, 10_000_001].map(slot_request).into(),
-        "federation.queue_messages" => return bounce_of_last_message(&mut player, |_| "a@one.far.example".into(), 4, ".").await,
+        "federation.queue_messages" => {
+            return bounce_of_last_message(&mut player, |_| "a@one.far.example".into(), 4, ".").await;
+        }
         "federation.queue_size" => {
             return bounce_of_last_message(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
         }
@@ -151,7 +159,8 @@ fn slot_request(size: usize) -> String {
 async fn probe_escaped_id(player: &mut Player) -> String {
     let id = "\"".repeat(165_000);
     player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
-    to_xml(&send_and_get_answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await).replace("&quot;", "")
+    to_xml(&send_and_get_answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await)
+        .replace("&quot;", "")
 }
 
 async fn probe_offline_quota(server: &Single, flooder: &mut Player) -> String {
@@ -182,7 +191,8 @@ fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
     let join = |at| format!("<presence id='ID' to='{}/me'><x xmlns='{}'/></presence>", room(at), ns::MUC);
     let unlock =
         iq_set(&room(0), format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER));
-    let groupchat = |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
+    let groupchat =
+        |children: String| format!("<message type='groupchat' id='ID' to='{}'>{children}</message>", room(0));
     let presence = |rest: String| format!("<presence id='ID' to='{}/me'{rest}</presence>", room(0));
     let invite = |id: &str| {
         format!(
@@ -194,14 +204,21 @@ fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
     let occupant_stanzas = match row {
         "modules.muc.limits.rooms_per_account" => return repeat_with_index(3, join),
         // Because of its size, each message uses 10 of the 20 messages allowed per minute.
-        "modules.muc.limits.messages_per_minute" => repeat_with_index(3, |_| groupchat(format!("<body>{}</body>", "x".repeat(37_000)))),
-        "modules.muc.limits.presences_per_minute" => repeat_with_index(3, |at| presence(format!("><status>{at}</status>"))),
+        "modules.muc.limits.messages_per_minute" => {
+            repeat_with_index(3, |_| groupchat(format!("<body>{}</body>", "x".repeat(37_000))))
+        }
+        "modules.muc.limits.presences_per_minute" => {
+            repeat_with_index(3, |at| presence(format!("><status>{at}</status>")))
+        }
         "modules.muc.limits.requests_per_minute" => vec![["1", "2", "ID"].map(invite).concat()],
         "a room's affiliations" => repeat_with_index(21, |request| {
             let reason = "x".repeat(1_000);
             let ban =
                 |at| format!("<item jid='u{request}-{at}@a' affiliation='outcast'><reason>{reason}</reason></item>");
-            iq_set(&room(0), format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, repeat_with_index(200, ban).concat()))
+            iq_set(
+                &room(0),
+                format!("<query xmlns='{}'>{}</query>", ns::MUC_ADMIN, repeat_with_index(200, ban).concat()),
+            )
         }),
         "changes of a room's roles and affiliations" => {
             let members = repeat_with_index(501, |at| format!("<item jid='u{at}@a' affiliation='member'/>")).concat();
@@ -235,7 +252,8 @@ async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &st
         "item_bytes_max" => vec![publish("0".into(), &"x".repeat(100), "max")],
         "bytes_max" => repeat_with_index(2, |at| publish(format!("{at:0>1000}"), "", "max")),
         "subscribers_max" => {
-            let members = repeat_with_index(3, |at| format!("<affiliation jid='m{at}@a' affiliation='member'/>")).concat();
+            let members =
+                repeat_with_index(3, |at| format!("<affiliation jid='m{at}@a' affiliation='member'/>")).concat();
             let request = format!(
                 "<pubsub xmlns='{}'><affiliations node='{name}'>{members}</affiliations></pubsub>",
                 ns::PUBSUB_OWNER
@@ -259,13 +277,17 @@ async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &st
 async fn fill_service(server: &Single) -> String {
     let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
-        answer_to_last(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create)).await;
+        answer_to_last(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create))
+            .await;
     }
     answer_to_last(&mut new_user(server, "late").await, [create(12)]).await
 }
 
 async fn empty_service(server: &Single) {
     for node in 0..12 {
-        server.access.ctl_with_retry(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "").await;
+        server
+            .access
+            .ctl_with_retry(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "")
+            .await;
     }
 }

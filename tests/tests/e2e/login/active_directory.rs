@@ -5,10 +5,10 @@ use std::os::unix::fs::PermissionsExt;
 use vesta_tests::deployment::{DOMAIN, Options, Single};
 use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, Process, run_program, system_program};
+use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
 use vesta_tests::{sandbox, until};
 
-use super::{user_agent, assert_closed_with, ctl_json, login_outcome, user_config};
+use super::{assert_closed_with, ctl_json, login_outcome, user_agent, user_config};
 
 const PASSWORD: &str = "Passw0rd of Verona";
 
@@ -94,8 +94,10 @@ fn users_nested_groups_and_disabled_accounts_work() {
         assert_eq!(ctl_json(access, "user profile ben@vesta.example").await["name"], "ben Capulet");
 
         let phone = user_config(access, "ann", PASSWORD).with_device(user_agent("phone"));
-        let (mut ann, mut ben) =
-            (Player::online("ann", phone.clone()).await, Player::online("ben", user_config(access, "ben", PASSWORD)).await);
+        let (mut ann, mut ben) = (
+            Player::online("ann", phone.clone()).await,
+            Player::online("ben", user_config(access, "ben", PASSWORD)).await,
+        );
         tool(&["user", "disable", "ben"]).await;
         assert_closed_with(&mut ben, "disabled").await;
         assert_eq!(login_outcome(&user_config(access, "ben", PASSWORD)).await, "not-authorized");

@@ -12,7 +12,7 @@ use vesta_tests::player::Player;
 use vesta_tests::process::{ProcessOptions, start_node_script};
 use vesta_tests::{postgres, run, within};
 
-use super::{user_agent, assert_closed_with, ctl_json, open_tls_stream, login_outcome, to_xml, user_config};
+use super::{assert_closed_with, ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
 const ANN: &str = "ann@vesta.example";
 const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
@@ -36,7 +36,13 @@ pub(super) async fn with_password(access: &Access, extra_xml: &str) -> (Player, 
     authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), extra_xml).await
 }
 
-async fn with_token(access: &Access, device: &str, token: &str, attributes: &str, extra_xml: &str) -> (Player, Element) {
+async fn with_token(
+    access: &Access,
+    device: &str,
+    token: &str,
+    attributes: &str,
+    extra_xml: &str,
+) -> (Player, Element) {
     let message = [b"ann\0", fast::client_proof(&token.into(), b"").expose()].concat();
     authenticate(
         access,
@@ -89,7 +95,8 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
         }
 
         for is_by_user in [true, false] {
-            let (mut phone, success) = with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
+            let (mut phone, success) =
+                with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
             let devices = ctl_json(access, &format!("user clients {ANN}")).await;
             let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
             assert!(device["connected"] == true && device["has_token"] == true, "{device}");
@@ -151,7 +158,10 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
             &format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='1-x'/>{bind}"),
         )
         .await;
-        assert!(bound.child(ns::STREAM_MANAGEMENT, "failed").is_some() && to_xml(&bound).contains(&address), "{bound:?}");
+        assert!(
+            bound.child(ns::STREAM_MANAGEMENT, "failed").is_some() && to_xml(&bound).contains(&address),
+            "{bound:?}"
+        );
         assert!(to_xml(phone.receive_until_closed().await.last().unwrap()).contains("conflict"));
     });
 }
@@ -163,7 +173,8 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
         let (access, store) = (&server.access, Arc::new(Mutex::new(None)));
         access.add_user(ANN).await;
         let relay = Relay::start(access.direct_tls[0]).await;
-        let mut config = user_config(access, "ann", PASSWORD).with_device(user_agent("phone")).with_token_store(store.clone());
+        let mut config =
+            user_config(access, "ann", PASSWORD).with_device(user_agent("phone")).with_token_store(store.clone());
         (config.server, config.reconnect) = (vesta_client::Server::Discover, Some(Backoff::default()));
         let config = config.with_server("127.0.0.1", relay.address.port(), Security::DirectTls);
         let (client, mut events) = Client::connect(config.clone()).await.unwrap();

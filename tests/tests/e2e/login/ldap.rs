@@ -8,7 +8,9 @@ use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
 use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
-use super::{user_agent, assert_closed_with, ctl_json, mechanisms, open_tls_stream, login_outcome, to_xml, user_config};
+use super::{
+    assert_closed_with, ctl_json, login_outcome, mechanisms, open_tls_stream, to_xml, user_agent, user_config,
+};
 
 pub(super) fn options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
@@ -65,7 +67,9 @@ fn logins_survive_one_server_and_fail_temporarily_without_any() {
         assert_eq!(ctl_json(access, &format!("user count {DOMAIN}")).await["users"], 1);
 
         let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
-        assert!(to_xml(&ann.send_iq("type='get'", "<vCard xmlns='vcard-temp'/>").await).contains("<FN>ann Capulet</FN>"));
+        assert!(
+            to_xml(&ann.send_iq("type='get'", "<vCard xmlns='vcard-temp'/>").await).contains("<FN>ann Capulet</FN>")
+        );
         assert_eq!(login_outcome(&user_config(access, "local", PASSWORD)).await, "PLAIN");
         assert!(
             access
@@ -104,8 +108,10 @@ fn logins_survive_one_server_and_fail_temporarily_without_any() {
         );
         ann.ping().await;
         first.restart().await;
-        until("the directory to be back", async || (login_outcome(&ldap_user(access, "ben")).await == "PLAIN").then_some(()))
-            .await;
+        until("the directory to be back", async || {
+            (login_outcome(&ldap_user(access, "ben")).await == "PLAIN").then_some(())
+        })
+        .await;
     });
 }
 
@@ -138,7 +144,9 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         let extra_settings = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
         let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], extra_settings)).await;
         let access = &cluster.access;
-        access.ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "").await;
+        access
+            .ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "")
+            .await;
         let wait_for_list = async |command: &str, expected: &[&str]| {
             let names = async || {
                 Vec::from_iter(ctl_json(access, command).await["items"].as_array().unwrap().iter().map(|it| {
@@ -155,7 +163,9 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         assert_eq!(roster(&mut ann).await, ["ben", "cleo"]);
         slapd.change("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
         let search = "<query xmlns='jabber:iq:search'><email>cleo@mail.example</email></query>";
-        assert!(to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example"));
+        assert!(
+            to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example")
+        );
         until("the new name", async || {
             (ctl_json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra").then_some(())
         })
@@ -200,7 +210,8 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
             "--bind-password",
         ];
         access.ctl_with_retry(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
-        until("the new provider", async || (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(())).await;
+        until("the new provider", async || (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(()))
+            .await;
         for command in [format!("ldap show {DOMAIN}"), format!("setting list --domain {DOMAIN}"), "audit list".into()] {
             let shown = ctl_json(access, &command).await.to_string();
             assert!(shown.contains(&service) && !shown.contains(SERVICE_PASSWORD), "{shown}");
@@ -226,7 +237,8 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
         ))
         .await;
         let report = until("the synchronization", async || {
-            Some(ctl_json(&server.access, &format!("ldap status {DOMAIN}")).await).filter(|it| it["finished"].is_string())
+            Some(ctl_json(&server.access, &format!("ldap status {DOMAIN}")).await)
+                .filter(|it| it["finished"].is_string())
         })
         .await;
         assert_eq!(

@@ -7,10 +7,10 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::{decode_base64, encode_base64};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, free_address};
-use vesta_tests::process::{ProcessOptions, Process, start_node_script};
+use vesta_tests::process::{Process, ProcessOptions, start_node_script};
 use vesta_tests::run;
 
-use super::{user_agent, ctl_json, open_tls_stream, login_outcome, to_xml, user_config};
+use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
 pub(super) const SECRET: &str = "a secret: with & and %";
 
@@ -74,7 +74,10 @@ fn only_valid_tokens_of_the_provider_log_in() {
         let opaque = mint("user=ben").await;
         assert_eq!(try_token("ben", &mint("user=ben&client=other").await).await, "not-authorized");
         let phone = bearer(access, "ben", &opaque).with_device(user_agent("phone"));
-        assert_eq!((login_outcome(&phone).await, login_outcome(&phone).await), ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into()));
+        assert_eq!(
+            (login_outcome(&phone).await, login_outcome(&phone).await),
+            ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into())
+        );
         let revocation = http
             .post(format!("http://{address}/token/revocation"))
             .basic_auth("vesta", Some("a+secret%3A+with+%26+and+%25"));

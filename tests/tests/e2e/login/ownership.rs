@@ -9,9 +9,9 @@ use super::ldap::ldap_user;
 use super::oidc::{SECRET, bearer};
 use super::policy::user_with_certificate;
 use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
-use super::{assert_closed_with, ctl_json, ldap, oidc, open_tls_stream, login_outcome, to_xml, user_config};
-use crate::plugins::ctl;
+use super::{assert_closed_with, ctl_json, ldap, login_outcome, oidc, open_tls_stream, to_xml, user_config};
 use crate::fixtures::address;
+use crate::plugins::ctl;
 
 async fn provider_of(access: &Access, name: &str) -> serde_json::Value {
     ctl_json(access, &format!("user show {}", address(name))).await["provider"].take()
@@ -77,7 +77,9 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         .await;
         let refused = access.ctl(&["user", "passwd", &address("ann")], "a new one\n").await;
         assert!(refused.stderr.contains("the provider ldap manages"), "{refused:?}");
-        access.ctl_with_retry(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n").await;
+        access
+            .ctl_with_retry(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n")
+            .await;
         assert_eq!(provider_of(access, "ann").await, "internal");
         assert_ne!(login_outcome(&user_config(access, "ann", "a new one")).await, "not-authorized");
     });

@@ -13,7 +13,7 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{user_agent, ctl_json, mechanisms, open_tls_stream, login_outcome, to_xml, user_config};
+use super::{ctl_json, login_outcome, mechanisms, open_tls_stream, to_xml, user_agent, user_config};
 
 fn tls(
     access: &Access,
@@ -73,7 +73,9 @@ fn guests_chat_locally_and_leave_nothing_behind() {
             Options { hosts: vec![guests.into()], ..Options::with_overrides("federation.starttls = ['127.0.0.1:0']") };
         let server = Single::start_with(&options).await;
         let access = &server.access;
-        access.ctl_with_retry(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "").await;
+        access
+            .ctl_with_retry(&["setting", "set", "authentication.providers", "anonymous", "--domain", guests], "")
+            .await;
         let config = access.client(guests, 0).anonymous();
         until("the new provider", async || {
             (mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
@@ -148,7 +150,8 @@ async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &st
         .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC}#user'><invite to='{remote}'/></x></message>"))
         .await;
     assert!(
-        to_xml(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await).contains("Guests cannot")
+        to_xml(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await)
+            .contains("Guests cannot")
     );
     guest.send_iq("type='set'", &format!("<pubsub xmlns='{PUBSUB}'><create node='n'/></pubsub>")).await;
     let admins = format!("<field var='muc#roomconfig_roomadmins'><value>{remote}</value></field>");

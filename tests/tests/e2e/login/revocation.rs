@@ -7,9 +7,9 @@ use vesta_tests::player::Player;
 use vesta_tests::run;
 
 use super::fast::with_password;
-use super::{user_agent, assert_closed_with, ctl_json, open_tls_stream, to_xml, user_config};
-use crate::plugins::ctl;
+use super::{assert_closed_with, ctl_json, open_tls_stream, to_xml, user_agent, user_config};
 use crate::fixtures::address;
+use crate::plugins::ctl;
 
 const ANN: &str = "ann@vesta.example";
 const BIND: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
@@ -37,7 +37,9 @@ async fn assert_revoked_streams_cannot_bind(access: &Access) {
     ] {
         let mut streams = [unbound_stream(access).await, with_password(access, "").await.0];
         for command in commands {
-            access.ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n")).await;
+            access
+                .ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
+                .await;
         }
         for stream in &mut streams {
             stream.send(BIND).await;
@@ -69,8 +71,10 @@ fn stream_authenticated_with_the_old_password_cannot_resume() {
     run(async {
         let server = Single::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
         server.access.add_user(ANN).await;
-        let (mut thief, mut ann) =
-            (unbound_stream(&server.access).await, Player::logged_in("ann", user_config(&server.access, "ann", PASSWORD)).await);
+        let (mut thief, mut ann) = (
+            unbound_stream(&server.access).await,
+            Player::logged_in("ann", user_config(&server.access, "ann", PASSWORD)).await,
+        );
         ann.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
         let id = ann.receive_element().await.attribute("id").expect("resumption").to_owned();
         let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>another</password></query>";
@@ -90,7 +94,8 @@ fn device_revocation_and_password_change_remove_push_registrations() {
         access.add_user(&address("pusher")).await;
         let mut pusher = Player::online("pusher", access.client(&format!("pusher@{DOMAIN}/app"), 0)).await;
         let enable = async |device: &str| {
-            let mut ann = Player::logged_in("ann", user_config(access, "ann", PASSWORD).with_device(user_agent(device))).await;
+            let mut ann =
+                Player::logged_in("ann", user_config(access, "ann", PASSWORD).with_device(user_agent(device))).await;
             let request = format!("<enable xmlns='urn:xmpp:push:0' jid='pusher@{DOMAIN}/app' node='{device}'/>");
             assert_eq!(ann.send_iq("type='set'", &request).await.attribute("type"), Some("result"));
             ann.close_stream().await;

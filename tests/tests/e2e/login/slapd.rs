@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use vesta_tests::deployment::free_address;
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{ProcessOptions, Process, run_program, system_program};
+use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
 
 pub const BASE: &str = "dc=verona,dc=example";
 pub const SERVICE_PASSWORD: &str = "service secret";
@@ -85,7 +85,8 @@ async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Pro
     let (config, log) = (format!("{}/slapd.conf", directory.path().display()), directory.path().join("log"));
     std::fs::write(&log, "").expect("a writable directory");
     let arguments = ["-d", "stats", "-f", &config, "-h", &format!("ldap://{ldap} ldaps://{ldaps}")];
-    let mut process = Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &ProcessOptions::default());
+    let mut process =
+        Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &ProcessOptions::default());
     process.wait_for_log("slapd starting").await;
     vesta_tests::until("slapd to listen", async || tokio::net::TcpStream::connect(ldaps).await.ok()).await;
     process

@@ -6,8 +6,8 @@ use vesta_tests::{run, until};
 
 use super::{ctl, online, start_python};
 use crate::federation::user::{User, xml};
-use crate::login::{ctl_json, login_outcome, user_config};
 use crate::fixtures::address;
+use crate::login::{ctl_json, login_outcome, user_config};
 
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
 async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected: &str) {
@@ -87,7 +87,10 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         assert_eq!(login_outcome(&user_config(access, "guest", "barley")).await, "not-authorized");
 
         assert!(
-            romeo.send_iq("type='get'", "<query xmlns='urn:example:oracle'/>").await.contains(&format!(">{}<", romeo.full))
+            romeo
+                .send_iq("type='get'", "<query xmlns='urn:example:oracle'/>")
+                .await
+                .contains(&format!(">{}<", romeo.full))
         );
         assert!(
             romeo

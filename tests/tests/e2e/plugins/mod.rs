@@ -7,7 +7,7 @@ mod webhooks;
 use std::path::Path;
 
 use vesta_tests::deployment::{Access, DOMAIN, Options, Single};
-use vesta_tests::process::{ProcessOptions, Process, binary, run_program};
+use vesta_tests::process::{Process, ProcessOptions, binary, run_program};
 use vesta_tests::{http, run, until};
 
 use crate::federation::user::User;

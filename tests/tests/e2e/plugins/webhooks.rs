@@ -4,8 +4,8 @@ use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::{postgres, run, until};
 
 use super::{ctl, online, start_python};
-use crate::login::ctl_json;
 use crate::fixtures::address;
+use crate::login::ctl_json;
 
 async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
     let mut single = Single::start_with(&Options::with_overrides(&format!(

@@ -68,7 +68,9 @@ pub async fn upload(access: &Access, process: &mut Process, host: &str, ids: &mu
 }
 
 pub async fn download(process: &mut Process, ids: &Bindings) {
-    let response =
-        http().get(format!("http://{}{}", crate::web::listener_address(process, "http").await, ids.0["file"])).send().await;
+    let response = http()
+        .get(format!("http://{}{}", crate::web::listener_address(process, "http").await, ids.0["file"]))
+        .send()
+        .await;
     assert_eq!(response.expect("a response").text().await.expect("text"), FILE_CONTENT);
 }

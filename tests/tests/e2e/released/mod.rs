@@ -71,7 +71,8 @@ impl Release {
                 .arg(self.file("postgres.sql")),
         );
         let cluster = Cluster::start_with_routers(1, &self.options(Some("raft.tar.gz")), &database).await;
-        run_with_bindings(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json")).await;
+        run_with_bindings(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json"))
+            .await;
         self.verify_stored_data(&cluster.access, &cluster.routers[0].process, "postgres-ids.json").await;
     }
 }
@@ -102,12 +103,16 @@ fn an_export_of_the_release_is_imported() {
     run(async {
         let mut single = Single::start_with(&SECOND.options(None)).await;
         assert!(single.process.terminate().await.success());
-        let paths =
-            [SECOND.file("export.xml"), single.access.admin_data_directory.clone(), single.directory().join("vesta.toml")];
+        let paths = [
+            SECOND.file("export.xml"),
+            single.access.admin_data_directory.clone(),
+            single.directory().join("vesta.toml"),
+        ];
         let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
         vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
         single.restart().await;
-        run_with_bindings(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json")).await;
+        run_with_bindings(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json"))
+            .await;
     });
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;
 use vesta_tests::process::vesta;
-use vesta_tests::transcript::{Bindings, run_with_bindings, run_transcript};
+use vesta_tests::transcript::{Bindings, run_transcript, run_with_bindings};
 use vesta_tests::{http, postgres, run, until};
 
 use super::{Release, SECOND, administration, run_to_success};
@@ -65,7 +65,10 @@ async fn record_cluster() {
     let database = postgres::create_database().await;
     let mut cluster = Cluster::start_with_routers(1, &RELEASE.options(None), &database).await;
     let ids = store_everything(&cluster.access).await;
-    write_ids("postgres-ids.json", &run_with_bindings(&RELEASE.transcript("write_session"), &cluster.access, ids).await);
+    write_ids(
+        "postgres-ids.json",
+        &run_with_bindings(&RELEASE.transcript("write_session"), &cluster.access, ids).await,
+    );
     force_snapshot(&cluster.access).await;
     for manager in &mut cluster.managers {
         manager.process.kill().await;

@@ -5,15 +5,17 @@ use std::path::Path;
 
 use serde_json::json;
 use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, free_address};
-use vesta_tests::process::{ProcessOptions, Process, system_program};
+use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{run, until};
 
 use super::{listener_address, options};
 
 fn start(program: &str, arguments: &str, directory: &Path) -> Process {
     let environment = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")];
-    let place =
-        ProcessOptions { environment: environment.map(|(name, value)| (name.into(), value.into())).into(), ..ProcessOptions::default() };
+    let place = ProcessOptions {
+        environment: environment.map(|(name, value)| (name.into(), value.into())).into(),
+        ..ProcessOptions::default()
+    };
     let (arguments, log): (Vec<_>, _) = (arguments.split(' ').collect(), directory.join(format!("{program}.log")));
     Process::start_program(program, &system_program(program), &arguments, &log, &place)
 }

@@ -6,7 +6,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Single};
 use vesta_tests::run;
 use vesta_xmpp::{Element, ns};
 
-use super::{listener_address, auth, body, chat, http, online, options};
+use super::{auth, body, chat, http, listener_address, online, options};
 
 /// A client behind a round-robin load balancer.
 struct Client {

@@ -7,12 +7,12 @@ use reqwest::Response;
 use tokio::io::AsyncWriteExt;
 use vesta_tests::deployment::{Cluster, DOMAIN, Single, free_address};
 use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, Process};
+use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::raw::RawConnection;
 use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
-use super::{PUBLIC_URL, listener_address, http, online, options};
+use super::{PUBLIC_URL, http, listener_address, online, options};
 
 /// The PUT and GET paths of an upload slot.
 struct Slot {
@@ -122,7 +122,8 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
     run(async {
         const SIZE: usize = 1 << 20;
         let mut server = Single::start_with(&options("limits.memory = '160 MiB'")).await;
-        let (https, mut romeo) = (listener_address(&mut server.process, "https").await, online(&server.access, "romeo").await);
+        let (https, mut romeo) =
+            (listener_address(&mut server.process, "https").await, online(&server.access, "romeo").await);
         let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
         let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
         let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
@@ -189,8 +190,13 @@ async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
         arguments += &format!(" -{port}={}", free_address(None).port());
     }
     let arguments: Vec<_> = arguments.split(' ').collect();
-    let process =
-        Process::start_program("weed", Path::new(weed.trim()), &arguments, &directory.join("log"), &ProcessOptions::default());
+    let process = Process::start_program(
+        "weed",
+        Path::new(weed.trim()),
+        &arguments,
+        &directory.join("log"),
+        &ProcessOptions::default(),
+    );
     until("the bucket", async || http().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
         .await;
     (process, s3)

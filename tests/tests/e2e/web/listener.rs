@@ -5,7 +5,7 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::raw::RawConnection;
 use vesta_tests::run;
 
-use super::{listener_address, http, options};
+use super::{http, listener_address, options};
 
 #[test]
 fn host_meta_is_served_over_http_2_to_any_origin() {

@@ -13,7 +13,7 @@ use vesta_tests::player::stream_header;
 use vesta_tests::{run, within};
 use vesta_xmpp::Element;
 
-use super::{listener_address, auth, body, chat, next_element, online, options, websocket};
+use super::{auth, body, chat, listener_address, next_element, online, options, websocket};
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 

@@ -26,7 +26,13 @@ pub(super) fn register(registry: &mut Registry) {
         replace::<Plugins>(call, form)
     });
     registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable", set_enabled::<Plugins, true>);
-    registry.add("plugin.disable", "POST /plugins/{name}/disable", Administrator, "Disable", set_enabled::<Plugins, false>);
+    registry.add(
+        "plugin.disable",
+        "POST /plugins/{name}/disable",
+        Administrator,
+        "Disable",
+        set_enabled::<Plugins, false>,
+    );
     registry.add("plugin.remove", "DELETE /plugins/{name}", Administrator, "Remove", remove::<Plugins>);
 }
 
@@ -95,7 +101,8 @@ async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
         let Plugin { name, url, kinds, senders, recipients, on_failure, namespaces, events, authenticates, .. } =
             plugin;
         let statuses_by_router = || routers.iter().filter_map(|statuses| statuses.get(&name));
-        let (calls, failures) = (statuses_by_router().map(|it| it.calls).sum(), statuses_by_router().map(|it| it.failures).sum());
+        let (calls, failures) =
+            (statuses_by_router().map(|it| it.calls).sum(), statuses_by_router().map(|it| it.failures).sum());
         let description = statuses_by_router().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
         let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
         let timeout = Period(plugin.timeout.0);

@@ -40,7 +40,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Test. Sends an event of the type test.",
         test,
     );
-    registry.add("webhook.enable", "POST /webhooks/{name}/enable", Administrator, "Enable", set_enabled::<Webhooks, true>);
+    registry.add(
+        "webhook.enable",
+        "POST /webhooks/{name}/enable",
+        Administrator,
+        "Enable",
+        set_enabled::<Webhooks, true>,
+    );
     registry.add(
         "webhook.disable",
         "POST /webhooks/{name}/disable",
@@ -103,7 +109,10 @@ async fn create(call: Call, form: Form) -> Result<Created> {
     let (name, generated) = (form.name.clone(), form.secret.is_none().then(new_secret));
     let secret = form.secret.or(generated.as_deref().map(|it| Password(it.into())));
     add::<Webhooks>(&call, Form { secret, ..form }).await?;
-    Ok(Created { secret: generated.unwrap_or_else(|| SECRET_PLACEHOLDER.into()), webhook: get(call, Named { name }).await? })
+    Ok(Created {
+        secret: generated.unwrap_or_else(|| SECRET_PLACEHOLDER.into()),
+        webhook: get(call, Named { name }).await?,
+    })
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -15,7 +15,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
-use super::{Negotiation, Aborted, overload_error};
+use super::{Aborted, Negotiation, overload_error};
 use crate::connection::login_queue::{Overloaded, Step};
 use crate::connection::transport::Transport;
 use crate::metrics::ResultLabel;
@@ -124,7 +124,8 @@ impl Negotiation {
         flags: Vec<u16>,
     ) -> Result<Result<FullJid, StanzaError>, Aborted> {
         self.flush().await?;
-        let bound = self.shared.uplink.bind(account, resource, self.stream, self.stream_details(flags), self.login.trace);
+        let bound =
+            self.shared.uplink.bind(account, resource, self.stream, self.stream_details(flags), self.login.trace);
         let bound = self.unless_disconnected(self.shared.login_queue.run(Step::Bind, bound)).await?;
         let bound = bound.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
         match bound {
@@ -158,7 +159,8 @@ impl Negotiation {
         if let Some(Command::Enable { resume, max }) =
             requests.iter().find_map(|request| Command::read(request).ok().flatten())
         {
-            responses.push(self.unless_disconnected(session.enable_inline(resume, max, &self.shared.resumption)).await?);
+            responses
+                .push(self.unless_disconnected(session.enable_inline(resume, max, &self.shared.resumption)).await?);
         }
         if let Some(state) =
             requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read)

@@ -134,7 +134,8 @@ impl Negotiation {
         };
         self.trace_outcome(&outcome);
         // Log only attempted logins, not port scanners that send nothing.
-        if self.is_login_admitted && matches!(&outcome, Err(Aborted::Failed(error)) if *error == login_timeout_error()) {
+        if self.is_login_admitted && matches!(&outcome, Err(Aborted::Failed(error)) if *error == login_timeout_error())
+        {
             tracing::info!(
                 "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
             );
@@ -386,7 +387,9 @@ impl Negotiation {
     async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Aborted> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
         let (start, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
-        let accepted = with_handshake_timeout(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some())).await;
+        let accepted =
+            with_handshake_timeout(&self.shared, tls::accept(&self.shared.certificates, hello, client_ca.is_some()))
+                .await;
         if accepted.is_err() && start.elapsed() >= limit {
             tracing::info!(
                 "TLS handshake timed out after the certificate was sent; the client may have asked its user about it. See limits.handshake_timeout"

@@ -10,7 +10,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, StreamError};
 
 use super::{Phase, Session, State};
-use crate::uplink::management::{StreamManagement, Resumption};
+use crate::uplink::management::{Resumption, StreamManagement};
 use crate::uplink::resumption;
 
 /// The resumption settings granted to a client that requests resumption.
@@ -38,7 +38,11 @@ impl Session {
     ///
     /// # Errors
     /// The client acknowledged more stanzas than it was sent, which ends the stream.
-    pub(crate) fn handle_management_command(self: &Arc<Self>, command: &Command, config: &ResumptionConfig) -> Result<(), StreamError> {
+    pub(crate) fn handle_management_command(
+        self: &Arc<Self>,
+        command: &Command,
+        config: &ResumptionConfig,
+    ) -> Result<(), StreamError> {
         let mut state = self.state.lock();
         let state = &mut *state;
         let (accepted, has_unaccepted) = (state.window.accepted(), state.window.len() > 0);
@@ -109,7 +113,9 @@ impl Session {
             state.pump(self);
         }
         let received = state.received;
-        if state.is_writable() && state.management.as_mut().is_some_and(|management| management.should_request_ack_at_sweep(received)) {
+        if state.is_writable()
+            && state.management.as_mut().is_some_and(|management| management.should_request_ack_at_sweep(received))
+        {
             state.outgoing.push(management::write_request);
             state.wake();
         }
@@ -124,7 +130,8 @@ impl Session {
     pub(crate) fn is_long_expired(&self, now_s: u32) -> bool {
         let state = self.state.lock();
         let seconds = state.management.as_ref().and_then(|management| management.resumable_for()).unwrap_or(0);
-        matches!(state.phase, Phase::Detached { .. }) && self.idle_seconds(now_s) > seconds.saturating_add(FORGET_AFTER_S)
+        matches!(state.phase, Phase::Detached { .. })
+            && self.idle_seconds(now_s) > seconds.saturating_add(FORGET_AFTER_S)
     }
 }
 

@@ -9,8 +9,8 @@
 
 mod activity;
 mod backpressure;
-mod received;
 mod managed;
+mod received;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -26,11 +26,11 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
 use super::link::{NoPermit, RouterLink};
-use super::management::{StreamManagement, Resumption};
+use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, Outgoing, OutgoingLimits};
 use super::window::Window;
-use received::ReceivedMessages;
 pub(crate) use managed::ResumptionConfig;
+use received::Received;
 
 /// A bound session, shared by its connection's task and the link tasks.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ struct State {
     outgoing: Outgoing,
     /// The last frame received from a router.
     received: Sequence,
-    received_messages: ReceivedMessages,
+    received_messages: Received,
     /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
     delivered: Sequence,
     /// The last frame reported to the router as delivered.
@@ -186,14 +186,22 @@ impl Session {
 
     /// Creates a session that `link`'s router has resumed on a new stream.
     pub(super) fn resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
-        let ResumedSession { bound, seconds, accepted, received_before, delivered, sent_before, received_messages, high_water_marks } =
-            resumed;
+        let ResumedSession {
+            bound,
+            seconds,
+            accepted,
+            received_before,
+            delivered,
+            sent_before,
+            received_messages,
+            high_water_marks,
+        } = resumed;
         let counters = Counters::new(received_before.0, sent_before.0).with_acknowledged(delivered.0);
         let state = State {
             attachment: Attachment::Attached(link.clone()),
             window: Window::from(accepted),
             received: delivered,
-            received_messages: ReceivedMessages::new(received_messages, high_water_marks),
+            received_messages: Received::new(received_messages, high_water_marks),
             delivered,
             reported_delivered: delivered,
             management: Some(Box::new(StreamManagement::with_counters(counters, Resumption::Granted(seconds)))),

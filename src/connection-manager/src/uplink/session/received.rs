@@ -1,14 +1,14 @@
 //! Tracks the messages that a session has received. A new leader does not know them, and retransmits messages that its predecessor may not
 //! have delivered (P2).
 
-use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
+use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_xmpp::Envelope;
 
 /// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
-pub(super) struct ReceivedMessages(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
+pub(super) struct Received(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 
-impl ReceivedMessages {
+impl Received {
     /// Restores the state of a resumed session.
     pub(super) fn new(entries: ReceivedMessages, marks: HighWaterMarks) -> Self {
         Self(Some(Box::new((entries, marks))))

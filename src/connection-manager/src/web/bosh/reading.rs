@@ -28,8 +28,10 @@ pub(super) fn incomplete() -> HttpError {
 
 pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
     let (limits, admission) = (&web.shared.limits, &web.shared.admission);
-    let (small, large) =
-        (limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN, limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN);
+    let (small, large) = (
+        limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
+        limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
+    );
     let over_quota =
         |scope| Refusal::Http(web.over_quota(format!("Too many requests of this {scope} are incomplete.")));
     let length = body.size_hint().exact();

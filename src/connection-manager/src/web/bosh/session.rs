@@ -177,7 +177,9 @@ impl Session {
 
     fn pending(&mut self, rid: u64) -> Option<&mut Request> {
         let held = self.held.as_mut().map(|(request, _)| request);
-        held.into_iter().chain(self.out_of_order.as_mut().map(|(_, request)| request)).find(|request| request.rid == rid)
+        held.into_iter()
+            .chain(self.out_of_order.as_mut().map(|(_, request)| request))
+            .find(|request| request.rid == rid)
     }
 
     /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
@@ -296,7 +298,8 @@ impl Session {
     }
 
     fn fail(&mut self, condition: Condition) {
-        let pending = [self.held.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
+        let pending =
+            [self.held.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
         pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
         self.is_finished = true;
     }

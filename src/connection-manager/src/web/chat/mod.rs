@@ -34,7 +34,8 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
         "/chat/" => {
             let page = include_str!("page.html").replace("{domain}", &escape(&domain(web, &request)));
             let page = page.replace("{registration}", &web.shared.offer().registration.to_string());
-            let headers = [(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY), (header::REFERRER_POLICY, "no-referrer")];
+            let headers =
+                [(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY), (header::REFERRER_POLICY, "no-referrer")];
             Ok((headers, Html(page)).into_response())
         }
         "/chat/start.js" => Ok(([(header::CONTENT_TYPE, "text/javascript")], include_str!("start.js")).into_response()),

@@ -20,7 +20,7 @@ use vesta_xmpp::{Element, StanzaError};
 pub(super) use self::download::download;
 pub(super) use self::sweep::sweep;
 pub(super) use self::upload::upload;
-use super::{HttpError, FilesConfig, S3Config, Storage, Web};
+use super::{FilesConfig, HttpError, S3Config, Storage, Web};
 
 pub(super) const PREFIX: &str = "/upload/";
 

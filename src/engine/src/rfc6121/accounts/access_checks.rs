@@ -45,7 +45,8 @@ pub(crate) async fn check_stream(
     stream_generation: Option<Generation>,
     ports: &dyn Ports,
 ) -> Result<(), StanzaError> {
-    if stream_generation.is_some() && deployment.logins.accepted_generation(ports.fence(), account) == stream_generation {
+    if stream_generation.is_some() && deployment.logins.accepted_generation(ports.fence(), account) == stream_generation
+    {
         return Ok(());
     }
     let access = ports.store().access(account).await.map_err(store_unavailable_error)?;

@@ -141,7 +141,8 @@ async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Res
     }
     let (password, iterations) = (password.clone(), context.settings.scram_iterations);
     let salts = HASHES.map(|_| lifecycle::random_salt(context.ports));
-    let derived = run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
+    let derived =
+        run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
     save_upgrade(context, derived.await?).await
 }
 

@@ -252,8 +252,14 @@ pub(super) async fn record_login(
     let mut token = None;
     if let Some(mechanism) = request.filter(|_| !lifetime.is_zero()) {
         device.tokens.clear();
-        token =
-            Some(issue_token(context, &token_key(context).await?, &mut device, mechanism, expiry_time(context, lifetime), generation));
+        token = Some(issue_token(
+            context,
+            &token_key(context).await?,
+            &mut device,
+            mechanism,
+            expiry_time(context, lifetime),
+            generation,
+        ));
     }
     devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
     devices.truncate(DEVICES_MAX - 1);
@@ -296,8 +302,10 @@ pub(super) async fn log_in_with_token(
         return refused;
     }
     used.count = proof.count.unwrap_or(0);
-    let mut grant =
-        Grant::new(attempt.account.clone(), fast::server_proof(&token_secret(&key, &used), &proof.binding).expose().to_vec());
+    let mut grant = Grant::new(
+        attempt.account.clone(),
+        fast::server_proof(&token_secret(&key, &used), &proof.binding).expose().to_vec(),
+    );
     let is_fresh = used.mechanism.0 == Some(ChannelBindingType::TlsExporter)
         && now.0 < used.issued + ROTATION_MS.min((used.expires - used.issued) / 2);
     let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used.mechanism));

@@ -49,7 +49,8 @@ pub(super) async fn check_password(
     password: &Secret,
     ports: &dyn Ports,
 ) -> (Outcome, Option<Generation>) {
-    let Ok((hash, LoginVerifier { verifier, generation })) = find_plain_verifier(deployment, account, ports).await.inspect_err(log_lookup_failure)
+    let Ok((hash, LoginVerifier { verifier, generation })) =
+        find_plain_verifier(deployment, account, ports).await.inspect_err(log_lookup_failure)
     else {
         return (Outcome::Unavailable, None);
     };
@@ -119,7 +120,11 @@ pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) 
 }
 
 /// The verifier that a PLAIN password is compared with. Every account of a host takes the same number of reads.
-async fn find_plain_verifier(deployment: &Deployment, account: &BareJid, ports: &dyn Ports) -> Result<(Hash, LoginVerifier), StoreError> {
+async fn find_plain_verifier(
+    deployment: &Deployment,
+    account: &BareJid,
+    ports: &dyn Ports,
+) -> Result<(Hash, LoginVerifier), StoreError> {
     let mut best = (PLAIN_HASH, find_verifier(deployment, account, PLAIN_HASH, ports).await?);
     if has_partial_verifiers(deployment, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
@@ -132,9 +137,15 @@ async fn find_plain_verifier(deployment: &Deployment, account: &BareJid, ports: 
     Ok(best)
 }
 
-async fn find_verifier(deployment: &Deployment, account: &BareJid, hash: Hash, ports: &dyn Ports) -> Result<LoginVerifier, StoreError> {
+async fn find_verifier(
+    deployment: &Deployment,
+    account: &BareJid,
+    hash: Hash,
+    ports: &dyn Ports,
+) -> Result<LoginVerifier, StoreError> {
     // Compute the decoy for existing accounts too, so that timing does not reveal which accounts exist.
-    let decoy = decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
+    let decoy =
+        decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
     let served = deployment.hosts.contains_key(account.domain());
     Ok(match verifier.filter(|_| served) {

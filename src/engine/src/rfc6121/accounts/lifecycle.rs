@@ -70,7 +70,12 @@ pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -
         ))),
         None => {
             let credentials = Some(derive_credentials(context, password).await?);
-            revocation::raise_generation(context, Cause::Password, AccessChange { credentials, ..AccessChange::default() }).await
+            revocation::raise_generation(
+                context,
+                Cause::Password,
+                AccessChange { credentials, ..AccessChange::default() },
+            )
+            .await
         }
     }
 }

@@ -61,7 +61,9 @@ pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: Claim
         _ if is_sso && is_linked => ClaimDecision::Open,
         Some(owner) if owner != INTERNAL && is_sso => ClaimDecision::Open,
         Some(owner) if owner != INTERNAL => ClaimDecision::Refuse("it belongs to another provider"),
-        _ if access.has_role || claim_context.is_privileged => ClaimDecision::Refuse("it has a role, and is not this provider's"),
+        _ if access.has_role || claim_context.is_privileged => {
+            ClaimDecision::Refuse("it has a role, and is not this provider's")
+        }
         _ if is_sso && access.is_self_registered() => ClaimDecision::Refuse("a user has registered it"),
         _ if is_internal && may_share => ClaimDecision::Share,
         _ if is_internal => ClaimDecision::Refuse("it is an internal account"),
@@ -95,7 +97,8 @@ async fn transfer(
 ) -> Result<(), AccountError> {
     let values = access.links.iter().map(|(key, _)| Change::DataRemove { key: key.clone() }).chain([link]).collect();
     let audit = audited_owner.map(|provider| (provider, context.now()));
-    revocation::raise_generation(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit }).await
+    revocation::raise_generation(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit })
+        .await
 }
 
 /// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit log.

@@ -58,10 +58,15 @@ impl Cause {
 }
 
 /// Stores a change together with the next credential generation, then revokes the credentials of the earlier one.
-pub(crate) async fn raise_generation(context: &mut Context<'_>, cause: Cause, change: AccessChange) -> Result<(), AccountError> {
+pub(crate) async fn raise_generation(
+    context: &mut Context<'_>,
+    cause: Cause,
+    change: AccessChange,
+) -> Result<(), AccountError> {
     let ports = context.ports;
     context.account.record_keys(&change.values);
-    let raised = ports.yield_if_fenced(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
+    let raised =
+        ports.yield_if_fenced(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
     // Invalidate the cache even after an error, because the write may have committed.
     context.invalidate_access();
     if !raised? {

@@ -26,7 +26,7 @@ use crate::api::service::Service;
 use crate::api::timers;
 use crate::data::session::Session;
 use crate::data::store::StoreError;
-use crate::data::writes::{Step, OfflineState};
+use crate::data::writes::{OfflineState, Step};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
@@ -79,7 +79,9 @@ async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         StanzaType::Message(_) => message::inbound(context, stanza).await,
         StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
         _ if is_intercepted(context, &stanza).await => {}
-        _ if context.account.timers.is_awaited_response(&stanza) => Box::pin(timers::deliver_response(context, stanza)).await,
+        _ if context.account.timers.is_awaited_response(&stanza) => {
+            Box::pin(timers::deliver_response(context, stanza)).await
+        }
         _ if store::must_queue(context, &stanza) => store::queue_behind_writes(context, stanza),
         _ => apply_delivery_rules(context, stanza).await,
     }
@@ -112,7 +114,12 @@ async fn apply_delivery_rules(context: &mut Context<'_>, stanza: Arc<Envelope>) 
 }
 
 /// Continues processing a stanza after its store write has completed or failed.
-pub(crate) async fn continue_after_write(context: &mut Context<'_>, step: Step, outcome: Result<(), StoreError>, offline_state: OfflineState) {
+pub(crate) async fn continue_after_write(
+    context: &mut Context<'_>,
+    step: Step,
+    outcome: Result<(), StoreError>,
+    offline_state: OfflineState,
+) {
     if outcome.is_err() && offline_state == OfflineState::Offline {
         context.account.message_store.adjust_offline_count(false);
     }
@@ -144,7 +151,9 @@ pub(crate) async fn continue_after_write(context: &mut Context<'_>, step: Step, 
             // Boxed, as in `forward`.
             _ => Box::pin(apply_delivery_rules(context, stanza)).await,
         },
-        (Step::Duplicate { stanza, keys }, outcome) => store::duplicate_resolved(context, &stanza, keys, outcome.is_ok()),
+        (Step::Duplicate { stanza, keys }, outcome) => {
+            store::duplicate_resolved(context, &stanza, keys, outcome.is_ok())
+        }
         (Step::MarkedOffline { stanza }, Ok(())) => copy::notify_watchers(context, &stanza).await,
         (Step::MarkedOffline { stanza }, Err(error)) => offline::handle_restore_failure(context, &stanza, error),
         // The next leader gets the stanza again.

@@ -79,10 +79,15 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
         send(context, probe.with_to(contact.clone()));
     }
-    // `REPEATED`: a member who has just left the group must not answer with a denial.
-    let probe =
-        Envelope { flags: Flags::BULK | Flags::MAYBE_APPLIED, ..Envelope::new(StanzaType::Presence(PresenceType::Probe)) };
-    context.fan_out(probe.with_from(session.jid.clone()), &group_members_outside_roster(context, Roster::is_subscribed_to));
+    // `MAYBE_APPLIED`: a member who has just left the group must not answer with a denial.
+    let probe = Envelope {
+        flags: Flags::BULK | Flags::MAYBE_APPLIED,
+        ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
+    };
+    context.fan_out(
+        probe.with_from(session.jid.clone()),
+        &group_members_outside_roster(context, Roster::is_subscribed_to),
+    );
     Ok(())
 }
 

@@ -21,10 +21,16 @@ fn reconcile(context: &Context<'_>, before: &RuleSet) {
     };
     let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
-    let (group_subscribers, group_subscriptions) = (group_members_outside_roster(context, Roster::is_subscriber), group_members_outside_roster(context, Roster::is_subscribed_to));
+    let (group_subscribers, group_subscriptions) = (
+        group_members_outside_roster(context, Roster::is_subscriber),
+        group_members_outside_roster(context, Roster::is_subscribed_to),
+    );
     for session in context.sessions() {
-        let subscribers =
-            roster.into_iter().flat_map(Roster::subscribers).chain(&group_subscribers).filter(|_| session.available.is_some());
+        let subscribers = roster
+            .into_iter()
+            .flat_map(Roster::subscribers)
+            .chain(&group_subscribers)
+            .filter(|_| session.available.is_some());
         let unavailable = presence(PresenceType::Unavailable).with_from(session.jid.clone());
         for (peer, is_subscriber) in
             subscribers.map(|it| (it, true)).chain(session.directed.iter().map(|it| (it, false)))

@@ -15,7 +15,8 @@ impl Context<'_> {
         let groups = current(self).await?;
         affected.retain(|contact| contact.as_str() != self.account.jid.as_str());
         push_items(self, &affected, Flags::BULK);
-        affected.retain(|contact| !self.account.last_known_roster().is_some_and(|roster| roster.is_subscriber(contact)));
+        affected
+            .retain(|contact| !self.account.last_known_roster().is_some_and(|roster| roster.is_subscriber(contact)));
         let (joined, left): (Vec<_>, Vec<_>) = affected.into_iter().partition(|contact| groups.contains(contact));
         for session in self.sessions() {
             let Some(available) = &session.available else { continue };

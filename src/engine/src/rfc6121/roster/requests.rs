@@ -65,7 +65,10 @@ async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     let group_members = groups.other_members(&context.account.jid);
     let roster = context.account.roster(ports).await?;
     let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.to_client_item()));
-    let shared = group_members.iter().filter(|member| roster.get(member).is_none()).filter_map(|member| groups.merge(member, None));
+    let shared = group_members
+        .iter()
+        .filter(|member| roster.get(member).is_none())
+        .filter_map(|member| groups.merge(member, None));
     let items = personal.chain(shared).collect();
     let result = Query { version: query.version.map(|_| version), items };
     Ok(Some(result.to_element()))

@@ -54,8 +54,8 @@ impl Push {
     /// No push is needed.
     pub(crate) const NONE: Self = Self(None);
 
-    /// Falls back to pushing the contact's current item if nothing changed and `cause` is [repeated](Flags::REPEATED), because its first
-    /// copy may have changed the item.
+    /// Falls back to pushing the contact's current item if nothing changed and `cause` is [repeated](Flags::MAYBE_APPLIED), because its
+    /// first copy may have changed the item.
     pub(crate) fn or_repeat_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let repeat = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;

@@ -3,8 +3,8 @@
 //! Each side keeps its own roster on its own shard. It stores its new state first, then sends the stanza to the other side and a roster
 //! push to its own resources.
 //!
-//! A leader may fail between storing and sending. The stanza is then [repeated](Flags::REPEATED) at the next leader, where it changes no
-//! state, so appendix A would notify nobody. A repeated stanza therefore sends all the notifications of a transition into the current
+//! A leader may fail between storing and sending. The stanza is then [repeated](Flags::MAYBE_APPLIED) at the next leader, where it changes
+//! no state, so appendix A would notify nobody. A repeated stanza therefore sends all the notifications of a transition into the current
 //! state. A duplicate notification is better than a lost one.
 
 use std::sync::Arc;
@@ -173,7 +173,8 @@ async fn handle_state_change(
     let mut item = context.account.roster(context.ports).await?.item(&contact);
     let before = State::of(&item);
     let (forward, next) = before.inbound(request);
-    let may_have_forwarded = is_repeated(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
+    let may_have_forwarded =
+        is_repeated(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
     if forward == Forward::No && !may_have_forwarded {
         return Ok(());
     }

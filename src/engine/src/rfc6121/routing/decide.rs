@@ -96,8 +96,8 @@ pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (Ve
 
 /// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
 fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
-    let was_archived = |newest| StoredId(stanza.logged) <= newest;
-    stanza.logged > 0 && session.reads_archive.is_some_and(was_archived)
+    let was_archived = |newest| StoredId(stanza.stored_id()) <= newest;
+    stanza.stored_id() > 0 && session.reads_archive.is_some_and(was_archived)
 }
 
 /// Resolves [`Verdict::AsBare`] to the verdict and the sessions for the bare JID.
@@ -110,8 +110,10 @@ pub(super) fn resolve_as_bare(
     match verdict {
         Verdict::ToResource | Verdict::ToAllAccepting => (verdict, targets),
         Verdict::AsBare => {
-            let recipients: Sessions = context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
-            let situation = if recipients.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted };
+            let recipients: Sessions =
+                context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
+            let situation =
+                if recipients.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted };
             (rules::verdict(stanza.kind, situation), recipients)
         }
         _ => (verdict, Sessions::new()),
@@ -132,7 +134,11 @@ pub(super) enum OfflineDecision {
 }
 
 /// Runs the `undeliverable_message` hook for a message that no session accepts.
-pub(super) async fn decide_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>, account_exists: bool) -> OfflineDecision {
+pub(super) async fn decide_offline(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    account_exists: bool,
+) -> OfflineDecision {
     // The unacked messages of a removed account's sessions come here too.
     let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };

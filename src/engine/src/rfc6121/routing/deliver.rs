@@ -44,8 +44,8 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
 
 /// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
 pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    if stanza.logged > 0 && !stanza.flags.has(Flags::COPY) {
-        let stored_id = StoredId(stanza.logged);
+    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::COPY) {
+        let stored_id = StoredId(stanza.stored_id());
         stored_id.add_delay_stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
     }
     stanza

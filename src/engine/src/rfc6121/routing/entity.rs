@@ -12,7 +12,7 @@ use crate::data::delivery_class::DeliveryClass;
 use crate::data::entity::Outgoing;
 use crate::data::message_store::{StoredId, attach_id};
 use crate::data::store::StoreError;
-use crate::data::writes::{Step, MessageDirection};
+use crate::data::writes::{MessageDirection, Step};
 
 /// Stores an entity's message and sends it once it is durable. Implements [`Context::post`].
 pub(crate) async fn post(

@@ -3,7 +3,7 @@
 use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 
 use super::deliver::{bounce, reply};
-use crate::api::hooks::{Context, Direction, RuleSet, FilterDecision};
+use crate::api::hooks::{Context, Direction, FilterDecision, RuleSet};
 use crate::data::store::StoreError;
 
 /// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.

@@ -18,8 +18,11 @@ pub(crate) fn register(hooks: &mut Hooks) {
 
 /// Answers a `get` or `set` request with its handler's response, or with `service-unavailable` if it has no handler.
 pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
-    let responder =
-        context.hooks.responders.iter().find(|(namespace, _)| scope != Scope::Server && has_payload_namespace(stanza, namespace));
+    let responder = context
+        .hooks
+        .responders
+        .iter()
+        .find(|(namespace, _)| scope != Scope::Server && has_payload_namespace(stanza, namespace));
     if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {
         return responder.respond(context, &IqRequest { stanza, from, scope }).await;
     }
@@ -37,8 +40,9 @@ pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: 
 /// Answers a request to a service's domain if a module extends the service with its namespace.
 pub(crate) async fn answer_for_service(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     let mut extensions = context.hooks.service_extensions.iter();
-    let extension =
-        extensions.find(|(domain, namespace, _)| domain == context.account.jid.as_str() && has_payload_namespace(stanza, namespace));
+    let extension = extensions.find(|(domain, namespace, _)| {
+        domain == context.account.jid.as_str() && has_payload_namespace(stanza, namespace)
+    });
     let (Some((.., handler)), Some(from)) = (extension, &stanza.from) else { return false };
     handler.respond(context, &IqRequest { stanza, from, scope: Scope::Server }).await;
     true

@@ -3,9 +3,9 @@
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaType};
 
 use crate::api::hooks::Context;
+use crate::data::dedup::DedupHashes;
 use crate::data::host::DomainKind;
 use crate::data::message_store::DedupHash;
-use crate::data::dedup::DedupHashes;
 
 pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashes {
     DedupHashes { ingress: context.ports.ingress(), origin: direct_message_key(context, stanza) }

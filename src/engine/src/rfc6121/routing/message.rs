@@ -5,18 +5,22 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaError, StanzaType};
 
-use super::decide::{Destination, OfflineDecision, RecipientState, destination, decide_offline, resolve_as_bare, match_address, select_recipients};
-use super::deliver::{bounce, deliver, reply, deliver_to_recipients, with_stanza_id};
+use super::decide::{
+    Destination, OfflineDecision, RecipientState, decide_offline, destination, match_address, resolve_as_bare,
+    select_recipients,
+};
+use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_id};
 use super::keys::{direct_message_key, private_message_key};
 use super::rules::Verdict;
 use super::store::{
-    NewEntry, append, is_behind_message_without_id, is_duplicate, recent_messages, must_queue, queue_behind_writes, redeliver, with_origin_key,
+    NewEntry, append, is_behind_message_without_id, is_duplicate, must_queue, queue_behind_writes, recent_messages,
+    redeliver, with_origin_key,
 };
 use super::{copy, offline, rules, store};
 use crate::api::hooks::{Context, Flow, InboundMessage, OutboundMessage};
-use crate::data::message_store::StoredId;
 use crate::data::dedup::DedupHashes;
-use crate::data::writes::{Entry, Step, MessageDirection};
+use crate::data::message_store::StoredId;
+use crate::data::writes::{Entry, MessageDirection, Step};
 
 /// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
 pub(crate) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
@@ -72,7 +76,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         };
     }
-    if stanza.logged > 0 || stanza.flags.has(Flags::COPY) {
+    if stanza.stored_id() > 0 || stanza.flags.has(Flags::COPY) {
         // The message comes from an earlier leader's outbox. Its sender may also have retransmitted it.
         let may_be_duplicate = context.ports.ingress().is_some();
         if !(may_be_duplicate && store::is_handled(context, &stanza).await) {
@@ -135,8 +139,8 @@ async fn store_or_deliver(
     // For a resource without presence, older offline messages are flushed right before this one is delivered. So the check is postponed if
     // this message must first wait for a write.
     let is_decided_later = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
-    let is_deliverable =
-        recipient_state != RecipientState::NoSession && (is_decided_later || !offline::would_overtake(context, &stanza, recipient_state).await?);
+    let is_deliverable = recipient_state != RecipientState::NoSession
+        && (is_decided_later || !offline::would_overtake(context, &stanza, recipient_state).await?);
     if !archived && must_queue(context, &stanza) && (is_deliverable || is_behind_message_without_id(context, &stanza)) {
         queue_behind_writes(context, stanza);
         return Ok(());
@@ -164,11 +168,17 @@ async fn store_or_deliver(
 }
 
 /// Delivers a message that has become durable, unless it was stored offline.
-pub(crate) async fn deliver_after_write(context: &mut Context<'_>, stanza: Arc<Envelope>, entry: Entry, is_offline: bool) {
+pub(crate) async fn deliver_after_write(
+    context: &mut Context<'_>,
+    stanza: Arc<Envelope>,
+    entry: Entry,
+    is_offline: bool,
+) {
     let stanza = with_stanza_id(context, stanza, entry);
     if !is_offline {
         // A message that cannot be stored offline is delivered out of order instead.
-        let was_restored = offline::is_overtaking(context, &stanza).await && offline::restore_offline(context, &stanza).await;
+        let was_restored =
+            offline::is_overtaking(context, &stanza).await && offline::restore_offline(context, &stanza).await;
         if !was_restored {
             if let Verdict::ToResource | Verdict::ToAllAccepting = deliver_to_recipients(context, &stanza).await {
                 return;

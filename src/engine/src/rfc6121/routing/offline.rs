@@ -21,10 +21,10 @@ use super::keys::{dedup_keys, direct_message_key};
 use super::rules::Verdict;
 use super::store::{NewEntry, append, count_offline, serialize, submit};
 use crate::api::hooks::{Context, Direction};
-use crate::data::message_store::{MessageEntry, StoredId, StoredQuery, StoredMessage, DedupHash, View};
+use crate::data::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use crate::data::session::{Session, SessionKey};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{FLUSH_PAGE_MAX, Step, OfflineState, MessageDirection};
+use crate::data::writes::{FLUSH_PAGE_MAX, MessageDirection, OfflineState, Step};
 
 /// How many messages are read and sent at a time.
 const PAGE_SIZE: u32 = FLUSH_PAGE_MAX;
@@ -44,7 +44,8 @@ pub(super) async fn would_overtake(
         schedule_flush(context);
     }
     let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
-    let may_overtake = recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
+    let may_overtake =
+        recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
     let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_overtake) else { return Ok(false) };
     if context.account.offline_messages(context.ports).await? == 0 {
         return Ok(false);
@@ -83,8 +84,9 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
         |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
     // An unstored message has no id to compare, so the sender's first pending message is the bound. No newer offline message may precede
     // that one.
-    let before =
-        Some(StoredId(stanza.logged)).filter(|id| *id > StoredId(0)).or(context.account.message_store.first_live_inbound_id(from));
+    let before = Some(StoredId(stanza.stored_id()))
+        .filter(|id| *id > StoredId(0))
+        .or(context.account.message_store.first_live_inbound_id(from));
     let (mut query, mut none_remains) = (offline_query(from, PAGE_SIZE), true);
     loop {
         let page = context.ports.store().log_page(&context.account.jid, &query).await?;
@@ -201,7 +203,11 @@ pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Env
     }
 }
 
-async fn append_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) -> Result<(), StanzaError> {
+async fn append_offline(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    is_returned: bool,
+) -> Result<(), StanzaError> {
     context.account.load_message_store(context.ports).await?;
     let keys = dedup_keys(context, stanza);
     let new = NewEntry { direction: MessageDirection::In, keys, archived: false, is_offline: true };
@@ -213,7 +219,9 @@ async fn append_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_re
 pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
     let refused = match decide_offline(context, stanza, true).await {
-        OfflineDecision::StoreOffline => context.account.load_message_store(context.ports).await.err().map(StanzaError::from),
+        OfflineDecision::StoreOffline => {
+            context.account.load_message_store(context.ports).await.err().map(StanzaError::from)
+        }
         OfflineDecision::Refused(error) => Some(error),
         OfflineDecision::Dropped | OfflineDecision::Unhandled => return false,
     };
@@ -223,7 +231,7 @@ pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Enve
         }
         return false;
     }
-    let id = StoredId(stanza.logged);
+    let id = StoredId(stanza.stored_id());
     // An unarchived entry was deleted on delivery and is restored. An existing entry stays unchanged.
     let restored = MessageEntry {
         id,
@@ -236,7 +244,14 @@ pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Enve
     };
     count_offline(context, stanza);
     let changes = vec![Change::Log(restored), Change::LogWait(id)];
-    submit(context, changes, Some((from, MessageDirection::In)), id, OfflineState::Offline, Step::MarkedOffline { stanza: stanza.clone() });
+    submit(
+        context,
+        changes,
+        Some((from, MessageDirection::In)),
+        id,
+        OfflineState::Offline,
+        Step::MarkedOffline { stanza: stanza.clone() },
+    );
     true
 }
 
@@ -287,14 +302,14 @@ fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
 async fn share_detached_messages(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
-        let ids = stanzas.iter().map(|stanza| StoredId(stanza.logged)).filter(|id| *id > StoredId(0)).collect();
+        let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id > StoredId(0)).collect();
         // If the store cannot be read, the copies in memory are sent.
         let stored = match context.ports.store().is_away() {
             true => Vec::new(),
             false => load_archived(context, ids).await.unwrap_or_default(),
         };
         for stanza in stanzas {
-            match stored.iter().find(|message| message.id == StoredId(stanza.logged)) {
+            match stored.iter().find(|message| message.id == StoredId(stanza.stored_id())) {
                 Some(message) => {
                     deliver_stored(context, message, Some(session));
                 }
@@ -310,9 +325,9 @@ async fn share_detached_messages(context: &mut Context<'_>, session: &Session) {
 /// Marks an archived message as a possible duplicate if the session was bound when it arrived. Unarchived messages are
 /// deduplicated by their own keys.
 fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
-    let was_bound = StoredId(stanza.logged) >= StoredId::first_of(session.bound_at);
+    let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_of(session.bound_at);
     let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
-    if stanza.logged > 0 && was_bound && is_archived(context, &stanza) {
+    if stanza.stored_id() > 0 && was_bound && is_archived(context, &stanza) {
         flags.set(Flags::MAYBE_DELIVERED);
     }
     // Copied only if it changes: sessions recognise a shared message by its address in memory.
@@ -324,7 +339,8 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
 
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) = message.read_size_limited(&context.account.jid, context.ports.archive_ids(), context.limits())
+    let Some(mut stanza) =
+        message.read_size_limited(&context.account.jid, context.ports.archive_ids(), context.limits())
     else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
@@ -336,7 +352,7 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
     if !message.archived
         && let Some(DedupHash(origin)) = direct_message_key(context, &stanza)
     {
-        stanza.postmark.origin = origin as u64;
+        stanza.set_dedup_origin(origin as u64);
     }
     message.id.add_delay_stamp(&mut stanza, &context.account.jid, Some("Offline Storage"));
     let mut recipients = select_recipients(context, &stanza).1;
@@ -378,8 +394,9 @@ pub(crate) async fn send_again(
     let owner = context.account.jid.clone();
     for ids in entries.chunks(PAGE_SIZE as usize) {
         let page = load_archived(context, ids.to_vec()).await?;
-        for mut stanza in
-            page.iter().filter_map(|message| message.read_size_limited(&owner, context.ports.archive_ids(), context.limits()))
+        for mut stanza in page
+            .iter()
+            .filter_map(|message| message.read_size_limited(&owner, context.ports.archive_ids(), context.limits()))
         {
             stanza.flags.set(Flags::MAYBE_DELIVERED);
             context.deliver(session, stanza);
@@ -467,10 +484,12 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
             deliver(context, &targets, with_delay_stamp(context, stanza));
         }
         _ if stanza.flags.has(Flags::COPY) => {}
-        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline if stanza.logged > 0 => {
+        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline if stanza.stored_id() > 0 => {
             restore_offline(context, &stanza).await;
         }
-        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline => store_unarchived(context, &stanza, true).await,
+        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline => {
+            store_unarchived(context, &stanza, true).await
+        }
         Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => {}
     }

@@ -22,7 +22,7 @@ pub(crate) enum AddressMatch {
     /// The bare JID, and no resource accepts the stanza.
     BareNotAccepted,
 }
-use AddressMatch::{Match, NoMatch, BareNotAccepted, BareAccepted};
+use AddressMatch::{BareAccepted, BareNotAccepted, Match, NoMatch};
 
 /// How the stanza is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub(crate) enum Verdict {
     /// The rules of §4.3: probes.
     Probe,
 }
-use Verdict::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToResource, ToAllAccepting};
+use Verdict::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToAllAccepting, ToResource};
 
 /// A table row: the stanza types, the address matches, the verdict, and the RFC section that requires it.
 pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], Verdict, &'static str);

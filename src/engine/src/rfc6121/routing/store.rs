@@ -17,10 +17,10 @@ use super::copy;
 use super::deliver::bounce;
 use super::keys::{dedup_keys, private_message_key};
 use crate::api::hooks::Context;
-use crate::data::message_store::{MessageEntry, StoredId, DedupHash};
-use crate::data::dedup::{DedupHashes, AccountDedup};
+use crate::data::dedup::{AccountDedup, DedupHashes};
+use crate::data::message_store::{DedupHash, MessageEntry, StoredId};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{Entry, WriteContinuation, Step, OfflineState, MessageDirection};
+use crate::data::writes::{Entry, MessageDirection, OfflineState, Step, WriteContinuation};
 
 /// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
 pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
@@ -56,7 +56,10 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
 /// Has an unarchived message copied to the account's other sessions, after the copies of its sender's earlier messages.
 async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
-        Some(from) if context.account.message_store.has_pending_from(from, MessageDirection::Out) && context.sessions().len() > 1 => {
+        Some(from)
+            if context.account.message_store.has_pending_from(from, MessageDirection::Out)
+                && context.sessions().len() > 1 =>
+        {
             let from = Some((from.clone(), MessageDirection::Out));
             enqueue(context, from, Step::SentQueued { stanza: stanza.clone() });
         }
@@ -67,7 +70,7 @@ async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelo
 /// Adds the origin key to an unstored message's deduplication key, where the next leader can find it.
 pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
     if let Some(DedupHash(origin)) = keys.origin.filter(|_| stanza.unstored_dedup_key().is_some()) {
-        Arc::make_mut(&mut stanza).postmark.origin = origin as u64;
+        Arc::make_mut(&mut stanza).set_dedup_origin(origin as u64);
     }
     stanza
 }
@@ -76,15 +79,18 @@ pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> A
 pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
     let log = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
-    let is_behind =
-        |from: &Jid| log.has_pending_from(from, MessageDirection::In) || (asks_for_archive() && log.has_pending_from(from, MessageDirection::Out));
+    let is_behind = |from: &Jid| {
+        log.has_pending_from(from, MessageDirection::In)
+            || (asks_for_archive() && log.has_pending_from(from, MessageDirection::Out))
+    };
     // The account's other sessions get a copy of a sent message when it is durable. The copy of its error must follow that.
     let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
             && stanza.to.as_ref().is_some_and(|to| log.has_pending_from(to, MessageDirection::Out))
             && context.ports.session_count(&context.account.jid) > 1
     };
-    log.has_pending_writes() && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_pending_message())
+    log.has_pending_writes()
+        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_pending_message())
 }
 
 /// Whether an earlier message of the same sender has no id yet, and may still get one.
@@ -98,7 +104,9 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
     if is_duplicate(context, &stanza, keys, false) {
         return;
     }
-    if stanza.kind.may_be_answered() && !context.account.message_store.has_queue_capacity(|| sender_party(context, &stanza)) {
+    if stanza.kind.may_be_answered()
+        && !context.account.message_store.has_queue_capacity(|| sender_party(context, &stanza))
+    {
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded_error());
     }
@@ -108,7 +116,12 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
 }
 
 /// Whether a stanza is a duplicate. A duplicate is handled here. `archived` says whether its entry is in the archive.
-pub(super) fn is_duplicate(context: &mut Context<'_>, stanza: &Arc<Envelope>, keys: DedupHashes, archived: bool) -> bool {
+pub(super) fn is_duplicate(
+    context: &mut Context<'_>,
+    stanza: &Arc<Envelope>,
+    keys: DedupHashes,
+    archived: bool,
+) -> bool {
     let Some(first) = recent_messages(context).find(keys) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
     if context.account.message_store.is_entry_pending(first) {
@@ -129,7 +142,7 @@ pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> 
     // If the store cannot be read, the sessions deduplicate it.
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
     let (keys, messages) = (dedup_keys(context, stanza), recent_messages(context));
-    is_loaded && messages.find(keys) == Some(StoredId(stanza.logged)) && !messages.claim(keys)
+    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim(keys)
 }
 
 /// Delivers an archived message that an earlier leader stored to the sessions that lack it.
@@ -203,7 +216,8 @@ pub(super) fn append(
 /// Handles a failed write: bounces the message, unless a newer leader will get it again.
 pub(crate) fn handle_write_failure(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
     recent_messages(context).forget(entry.id, dedup_keys(context, stanza));
-    recent_messages(context).forget(entry.id, DedupHashes { ingress: private_message_key(context, stanza), origin: None });
+    recent_messages(context)
+        .forget(entry.id, DedupHashes { ingress: private_message_key(context, stanza), origin: None });
     if error != StoreError::Fenced {
         bounce(context, stanza, &error.into());
     }

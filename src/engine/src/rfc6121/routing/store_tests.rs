@@ -259,7 +259,11 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
     let delay = "<delay xmlns='urn:xmpp:delay' from='example.com' stamp='*'>Offline Storage</delay>";
     let id = format!("<stanza-id xmlns='urn:xmpp:sid:0' by='{JULIET}' id='*'/>");
     expect_chat(&juliet, ORCHARD, &format!("<body>archived</body>{id}{delay}"));
-    expect_chat(&juliet, ORCHARD, &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{delay}"));
+    expect_chat(
+        &juliet,
+        ORCHARD,
+        &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{delay}"),
+    );
     world.release_store();
     world.nobody_receives_anything();
     assert_eq!(entry_flags(&world, JULIET), [(true, false)]);

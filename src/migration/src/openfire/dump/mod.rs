@@ -12,7 +12,7 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use self::lobs::Lobs;
-use super::tables::{RowCallback, Row, Tables};
+use super::tables::{Row, RowCallback, Tables};
 use crate::{Result, input_error};
 
 const STATEMENT_BYTES_MAX: u64 = 64 << 20;
@@ -198,8 +198,10 @@ impl Dump {
             let mut statements = StatementReader::open(&self.path, self.is_hsqldb, range.start, range.line)?;
             for _ in 0..range.rows {
                 let (line, bytes) = (statements.line, statements.next(range.is_copy)?.unwrap_or_default());
-                let values = std::str::from_utf8(&bytes).map_err(|_| "it is not UTF-8".to_owned()).and_then(|text| {
-                    match range.is_copy {
+                let values =
+                    std::str::from_utf8(&bytes).map_err(|_| "it is not UTF-8".to_owned()).and_then(|text| match range
+                        .is_copy
+                    {
                         true => Ok(syntax::copy_values(text)),
                         false => syntax::insert_values(text, self.is_hsqldb, &|index, number| match lobs {
                             Some(lobs) if columns.get(index).is_some_and(|column| column == "payload") => {
@@ -207,8 +209,7 @@ impl Dump {
                             }
                             _ => Ok(number.into()),
                         }),
-                    }
-                });
+                    });
                 match values {
                     Ok(values) if values.len() == columns.len() => each(Ok(&Row { columns, values: &values }))?,
                     Ok(values) => {

@@ -61,6 +61,7 @@ pub async fn real_addresses(call: &Call, room: &BareJid, targets: &[Jid]) -> Res
         return Ok(Vec::new());
     }
     let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
-    let answer = optional(call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
+    let answer =
+        optional(call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
     Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
 }

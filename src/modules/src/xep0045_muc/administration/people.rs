@@ -12,8 +12,8 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
 
-use super::send_to_room;
 use super::rooms::configuration;
+use super::send_to_room;
 
 pub(super) fn declare(it: &mut Declarations) {
     it.command("room.occupants", "GET /rooms/{room}/occupants", Viewer, "Occupants", occupants);
@@ -25,7 +25,13 @@ pub(super) fn declare(it: &mut Declarations) {
         kick,
     );
     it.command("room.affiliations", "GET /rooms/{room}/affiliations", Viewer, "Affiliations", affiliations);
-    it.command("room.affiliation", "PUT /rooms/{room}/affiliations/{member}", Operator, "Set affiliation", set_affiliation);
+    it.command(
+        "room.affiliation",
+        "PUT /rooms/{room}/affiliations/{member}",
+        Operator,
+        "Set affiliation",
+        set_affiliation,
+    );
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -79,7 +85,11 @@ async fn affiliation_items(call: &Call, room: &BareJid) -> Result<Vec<Item>> {
 
 /// All affiliations with a room.
 pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
-    Ok(affiliation_items(call, room).await?.into_iter().filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?))).collect())
+    Ok(affiliation_items(call, room)
+        .await?
+        .into_iter()
+        .filter_map(|it| Some((it.jid?.to_bare(), it.affiliation?)))
+        .collect())
 }
 
 /// Changes several affiliations atomically.
@@ -89,7 +99,9 @@ pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid,
         jid: Some((*account).clone().into()),
         ..Item::default()
     };
-    send_to_room(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element()).await.map(drop)
+    send_to_room(call, room, true, admin::Query { items: changes.iter().map(item).collect() }.to_element())
+        .await
+        .map(drop)
 }
 
 async fn affiliations(call: Call, People { room, listing }: People) -> Result<Page<Affiliate>> {
@@ -114,7 +126,10 @@ struct NewAffiliation {
     reason: Option<String>,
 }
 
-async fn set_affiliation(call: Call, NewAffiliation { room, member, affiliation, reason }: NewAffiliation) -> Result<Done> {
+async fn set_affiliation(
+    call: Call,
+    NewAffiliation { room, member, affiliation, reason }: NewAffiliation,
+) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
         .ok_or_else(|| invalid(format!("{affiliation:?} is not an affiliation")))?;
     let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };

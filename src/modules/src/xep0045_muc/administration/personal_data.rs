@@ -51,7 +51,11 @@ impl PersonalData for RoomPersonalData {
 
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
     async fn has_relayed(&self, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
-        if message.child(ns::MUC_USER, "x").into_iter().flat_map(Element::children).any(|it| refers_to(it, "from", account))
+        if message
+            .child(ns::MUC_USER, "x")
+            .into_iter()
+            .flat_map(Element::children)
+            .any(|it| refers_to(it, "from", account))
         {
             return Ok(true);
         }

@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Jid, ns};
 
 use super::super::room::{OWNERS_FIELD, ROOM_KEY, RoomConfig};
 use super::configuration::Configuration;
-use super::{send_to_room, main_service, services};
+use super::{main_service, send_to_room, services};
 use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "muc#roomconfig_";
@@ -34,7 +34,13 @@ pub(super) fn declare(it: &mut Declarations) {
     it.command("room.set", "PUT /rooms/{room}/settings/{name}", Operator, "Change", set);
     it.command("room.subject", "GET /rooms/{room}/subject", Viewer, "Subject", subject);
     it.command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
-    it.command("room.close", "DELETE /rooms/{room}", Operator, "Destroy room. Its archive is deleted too.", destroy_room);
+    it.command(
+        "room.close",
+        "DELETE /rooms/{room}",
+        Operator,
+        "Destroy room. Its archive is deleted too.",
+        destroy_room,
+    );
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -75,7 +81,9 @@ async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
     let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
     if listing.search.is_none() && listing.has_default_order() {
         for service in &services {
-            rows.extend(rows_from(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?);
+            rows.extend(
+                rows_from(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?,
+            );
             total += call.database().data_count(service.as_str(), ROOM_KEY).await?;
         }
         return Ok(Page { total: Some(total), ..listing.paging.select(rows, |row| row.room.clone()) });
@@ -85,7 +93,9 @@ async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
         while let Some(from) = start {
             let mut page = rows_from(&call, service.as_str(), &from, SCAN_PAGE_SIZE + 1).await?;
             start = page.split_off(page.len().min(SCAN_PAGE_SIZE as usize)).pop().map(|next| next.room);
-            rows.extend(page.into_iter().filter(|row| listing.matches_address(&row.room) || listing.matches_search(&row.title)));
+            rows.extend(
+                page.into_iter().filter(|row| listing.matches_address(&row.room) || listing.matches_search(&row.title)),
+            );
         }
     }
     listing.sort_and_page(rows, |row| row.room.clone())
@@ -270,7 +280,8 @@ struct OneSetting {
 }
 
 async fn set(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { room, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+    configure(call, Settings { room, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
+        .await
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -284,7 +295,9 @@ async fn read_subject(call: &Call, room: &Room) -> Result<String> {
 }
 
 async fn write_subject(call: &Call, room: &Room, subject: String) -> Result<()> {
-    send_to_room(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject)).await.map(drop)
+    send_to_room(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject))
+        .await
+        .map(drop)
 }
 
 async fn subject(call: Call, OneRoom { room }: OneRoom) -> Result<Subject> {

@@ -11,9 +11,9 @@ use vesta_xmpp::payload::muc::{Actor, Affiliation, Item, Role, Versions};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
-use super::privileges::{Privilege, AffiliationChange, RoleChange, has_privilege, initial_role};
-use super::records::creator_key;
 use super::broadcast::PresenceUpdate;
+use super::privileges::{AffiliationChange, Privilege, RoleChange, has_privilege, initial_role};
+use super::records::creator_key;
 use super::{Affiliate, Effects, Occupant, Room};
 
 /// The maximum number of affiliations per room.
@@ -54,7 +54,8 @@ impl Room {
                 listed.map(item).collect()
             }
             (None, Some(role)) => {
-                let is_moderator = self.occupant(requester).is_some_and(|it| has_privilege(it.role, Privilege::Moderate));
+                let is_moderator =
+                    self.occupant(requester).is_some_and(|it| has_privilege(it.role, Privilege::Moderate));
                 if !is_moderator && self.affiliation(requester) < Affiliation::Admin {
                     return Err(Condition::Forbidden.into());
                 }
@@ -112,13 +113,15 @@ impl Room {
             let text = format!("a reason may have {REASON_BYTES_MAX} bytes");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
-        let changes: Vec<_> = query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
+        let changes: Vec<_> =
+            query.items.iter().map(|item| self.authorize_change(requester, item)).collect::<Result<_, _>>()?;
         self.check_owners(&changes)?;
         self.check_size(&changes, query)?;
         let actor = self.occupant(requester).map(|it| Actor { jid: None, nick: Some(it.nick().to_owned()) });
         let mut effects = Effects::default();
         for (change, item) in changes.into_iter().zip(&query.items) {
-            let update = PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
+            let update =
+                PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
             match change {
                 Change::Role { nick, to: Role::None } => {
                     let kicked = PresenceUpdate { is_unavailable: true, statuses: vec![Status::Kicked], ..update };
@@ -144,9 +147,8 @@ impl Room {
         };
         let stored = |(person, it): (&BareJid, &Affiliate)| size(person, [&it.nick, &it.reason]);
         let growth = |(change, item): (&Change, &Item)| match change {
-            Change::Affiliation { person, to, nick } if *to != Affiliation::None => {
-                size(person, [nick, &item.reason]).saturating_sub(self.affiliates.get_key_value(person).map_or(0, stored))
-            }
+            Change::Affiliation { person, to, nick } if *to != Affiliation::None => size(person, [nick, &item.reason])
+                .saturating_sub(self.affiliates.get_key_value(person).map_or(0, stored)),
             _ => 0,
         };
         let added: usize = changes.iter().zip(&query.items).map(growth).sum();
@@ -270,7 +272,13 @@ impl Room {
     }
 
     /// §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
-    fn announce_absent_affiliate(&self, person: &BareJid, to: Affiliation, update: &PresenceUpdate, effects: &mut Effects) {
+    fn announce_absent_affiliate(
+        &self,
+        person: &BareJid,
+        to: Affiliation,
+        update: &PresenceUpdate,
+        effects: &mut Effects,
+    ) {
         let item = Item {
             affiliation: Some(to),
             jid: Some(person.clone().into()),

@@ -95,7 +95,13 @@ impl Room {
     }
 
     /// Sends self-presence to the occupant's sessions in `to`.
-    pub(super) fn send_self_presence(&self, occupant: &Occupant, update: &PresenceUpdate, to: Vec<Jid>, effects: &mut Effects) {
+    pub(super) fn send_self_presence(
+        &self,
+        occupant: &Occupant,
+        update: &PresenceUpdate,
+        to: Vec<Jid>,
+        effects: &mut Effects,
+    ) {
         let stanza = Arc::new(self.presence_of(occupant, update, true, true));
         effects.send.push(Outgoing { stanza, to });
     }
@@ -132,7 +138,8 @@ impl Room {
             }
             Some(other) if self.is_visible(other) => {
                 let with_real_jid = self.sees_real_jids(requester);
-                effects.send_to(session, self.presence_of(other, &PresenceUpdate::available(other), with_real_jid, false));
+                effects
+                    .send_to(session, self.presence_of(other, &PresenceUpdate::available(other), with_real_jid, false));
             }
             _ => {
                 let item = Item { affiliation: Some(Affiliation::None), role: Some(Role::None), ..Item::default() };

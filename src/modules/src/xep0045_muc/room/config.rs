@@ -104,7 +104,7 @@ enum Accessor {
     Limit(fn(&mut RoomConfig) -> &mut u32),
     Count(fn(&mut RoomConfig) -> &mut u32),
 }
-use Accessor::{AnyoneOrModerators, Count, Flag, MinimumRole, Limit, Private, Roles, Text};
+use Accessor::{AnyoneOrModerators, Count, Flag, Limit, MinimumRole, Private, Roles, Text};
 
 const PASSWORD_PROTECTED: &str = "muc#roomconfig_passwordprotectedroom";
 const SECRET: &str = "muc#roomconfig_roomsecret";

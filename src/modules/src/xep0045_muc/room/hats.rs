@@ -157,7 +157,8 @@ impl Room {
         let people = match name {
             "destroy" => self.wearers(uri),
             _ => vec![
-                BareJid::parse(form.value(JID_FIELD).ok_or(Condition::BadRequest)?).map_err(|_| Condition::JidMalformed)?,
+                BareJid::parse(form.value(JID_FIELD).ok_or(Condition::BadRequest)?)
+                    .map_err(|_| Condition::JidMalformed)?,
             ],
         };
         for person in &people {

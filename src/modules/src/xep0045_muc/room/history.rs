@@ -47,14 +47,14 @@ impl History {
 
     /// Replaces the message that has the same archive id as `message`.
     pub(super) fn replace(&mut self, message: Envelope) {
-        if let Some((_, stored)) = self.0.iter_mut().find(|(_, stored)| stored.logged == message.logged) {
+        if let Some((_, stored)) = self.0.iter_mut().find(|(_, stored)| stored.stored_id() == message.stored_id()) {
             *stored = Arc::new(message);
         }
     }
 
     /// The archive id of the newest message for which `is_wanted` holds.
     pub(super) fn newest_archived(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
-        self.0.iter().rev().find(|(_, it)| it.logged > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.logged))
+        self.0.iter().rev().find(|(_, it)| it.stored_id() > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.stored_id()))
     }
 
     /// The archived messages that may not have reached every occupant yet, oldest first.
@@ -67,7 +67,7 @@ impl History {
         });
         let older = ages.take_while(|age| *age <= IN_FLIGHT_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
-        newest.map(|(_, message)| &**message).filter(|message| message.logged > 0)
+        newest.map(|(_, message)| &**message).filter(|message| message.stored_id() > 0)
     }
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
@@ -179,7 +179,7 @@ mod tests {
                 let stored = Envelope::new(StanzaType::Message(MessageType::Groupchat));
                 history.push(Arc::new(Envelope { logged, ..stored }), Timestamp(second * 1_000));
             }
-            history.in_flight().map(|message| message.logged).collect::<Vec<_>>()
+            history.in_flight().map(|message| message.stored_id()).collect::<Vec<_>>()
         };
         assert_eq!(in_flight(&[]), [0; 0]);
         assert_eq!(in_flight(&[100, 104, 108, 112, 116, 120, 124, 128, 132, 136]), [3, 4, 5, 6, 7, 8, 9, 10]);

@@ -8,8 +8,8 @@ use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::privileges::{Privilege, has_privilege};
 use super::broadcast::PresenceUpdate;
+use super::privileges::{Privilege, has_privilege};
 use super::{Effects, Occupant, Room};
 
 /// How many people one message may invite.
@@ -21,7 +21,11 @@ impl Room {
     /// # Errors
     /// Those of §7.8.2 and §7.13; `bad-request` for a message without a payload that a room understands; `policy-violation` if the sender
     /// exceeds a limit.
-    pub(in super::super) fn handle_message(&mut self, stanza: &Envelope, now: Timestamp) -> Result<Effects, StanzaError> {
+    pub(in super::super) fn handle_message(
+        &mut self,
+        stanza: &Envelope,
+        now: Timestamp,
+    ) -> Result<Effects, StanzaError> {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         self.rate_limiter.check_request(&from.to_bare(), now)?;
         let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
@@ -73,7 +77,13 @@ impl Room {
         let mut effects = Effects::default();
         for (invitation, to) in invitations.iter().zip(&invited) {
             if self.config.is_members_only && self.affiliation(to) == Affiliation::None {
-                self.set_affiliation(&to.to_bare(), Affiliation::Member, None, &PresenceUpdate::default(), &mut effects);
+                self.set_affiliation(
+                    &to.to_bare(),
+                    Affiliation::Member,
+                    None,
+                    &PresenceUpdate::default(),
+                    &mut effects,
+                );
             }
             effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation(&from, invitation) });
         }
@@ -110,8 +120,9 @@ impl Room {
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
         let is_non_anonymous = self.config.is_non_anonymous;
-        let is_inviter =
-            |it: &&Occupant| it.address.as_str() == to.as_str() || (is_non_anonymous && it.jid.as_str() == to.bare_str());
+        let is_inviter = |it: &&Occupant| {
+            it.address.as_str() == to.as_str() || (is_non_anonymous && it.jid.as_str() == to.bare_str())
+        };
         let may_answer = self.affiliation(from) > Affiliation::Outcast;
         let inviters = self.occupants().filter(is_inviter).filter(|_| may_answer);
         let to: Vec<Jid> = inviters.flat_map(Occupant::addresses).collect();

@@ -9,9 +9,9 @@ use vesta_xmpp::payload::stanza_id::OriginId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
-use super::history::{with_imported_delay, with_delay};
-use super::privileges::{Privilege, has_privilege};
 use super::broadcast::occupant_id;
+use super::history::{with_delay, with_imported_delay};
+use super::privileges::{Privilege, has_privilege};
 use super::{Effects, Occupant, Room};
 
 /// The maximum size in bytes of a message that sets the subject. Every joining user receives that message.
@@ -36,7 +36,11 @@ impl Room {
     /// # Errors
     /// `not-acceptable` for a non-occupant, `forbidden` if the sender has no voice or may not change the subject, `policy-violation` if a
     /// rate limit is exceeded.
-    pub(in super::super) fn handle_groupchat(&mut self, stanza: &Envelope, now: Timestamp) -> Result<(AcceptedMessage, Effects), StanzaError> {
+    pub(in super::super) fn handle_groupchat(
+        &mut self,
+        stanza: &Envelope,
+        now: Timestamp,
+    ) -> Result<(AcceptedMessage, Effects), StanzaError> {
         let speaker = self.sending_occupant(stanza)?.clone();
         let mut effects = Effects::default();
         let is_subject = sets_subject(stanza);

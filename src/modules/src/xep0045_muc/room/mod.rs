@@ -19,21 +19,21 @@
 //! | `history` | the discussion history for joining users |
 //! | `records` | how the state is stored |
 
+mod affiliations;
+mod broadcast;
 pub(super) mod config;
 mod hats;
 mod history;
 mod invitations;
+mod messages;
 mod moderation;
 mod owner;
-mod rate_limits;
-mod affiliations;
 mod presence;
 pub(super) mod privileges;
+mod rate_limits;
 mod records;
 mod registration;
 pub(super) mod stored;
-mod messages;
-mod broadcast;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,9 +56,12 @@ pub(super) use history::HISTORY_MAX;
 use history::History;
 pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES, corrections};
 pub(super) use owner::OWNERS_FIELD;
+pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;
-pub(super) use presence::{JoinRequest, leave_confirmation, not_in_room_presence, broadcast_payload};
-pub(super) use records::{DIRECTORY_KEY, Listing, AFFILIATION_PREFIX, ROOM_KEY, VCARD_KEY, avatar_hashes, is_ban, creator_key, affiliation_key};
+pub(super) use records::{
+    AFFILIATION_PREFIX, DIRECTORY_KEY, Listing, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes, creator_key,
+    is_ban,
+};
 use versions::ListVersion;
 
 /// The state of one room.
@@ -252,7 +255,9 @@ impl Room {
         let known = |name: &str| self.affiliates.get(name).map(|it| it.affiliation).unwrap_or_default();
         match known(user.bare_str()) {
             // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
-            Affiliation::None => Some(known(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default(),
+            Affiliation::None => {
+                Some(known(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default()
+            }
             own => own,
         }
     }
@@ -302,7 +307,7 @@ impl Room {
 
     /// Adds a message that was sent at `at` to the history.
     pub(super) fn add_to_history(&mut self, message: Arc<Envelope>, at: Timestamp) {
-        self.newest_archive_id = self.newest_archive_id.max(message.logged);
+        self.newest_archive_id = self.newest_archive_id.max(message.stored_id());
         self.history.push(message, at);
     }
 

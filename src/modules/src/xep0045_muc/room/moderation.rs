@@ -11,8 +11,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaError, StanzaType, ns};
 
 use super::Room;
-use super::privileges::{Privilege, has_privilege};
 use super::broadcast::occupant_id;
+use super::privileges::{Privilege, has_privilege};
 
 /// The namespaces of XEP-0425 version 0.2.
 pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
@@ -87,7 +87,8 @@ impl Room {
         original: &StoredMessage,
         now: Timestamp,
     ) -> Option<StoredMessage> {
-        let original = StoredMessage { stanza: retraction.tombstone(&original.stanza, now)?.to_bytes(""), ..original.clone() };
+        let original =
+            StoredMessage { stanza: retraction.tombstone(&original.stanza, now)?.to_bytes(""), ..original.clone() };
         if let Some(stanza) = original.read(&self.jid, self.archive_ids) {
             self.history.replace(stanza);
         }

@@ -12,8 +12,8 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
-use super::config::RoomConfig;
 use super::broadcast::PresenceUpdate;
+use super::config::RoomConfig;
 use super::{Effects, Room};
 
 /// The configuration form's field that lists the owners.
@@ -51,7 +51,7 @@ impl Room {
     /// Cancelling destroys a room that was never configured.
     ///
     /// # Errors
-    /// Those of [`RoomConfig::changed_by`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
+    /// Those of [`RoomConfig::with_form`] and [`Room::apply_changes`]; `bad-request` for a form that is neither submitted nor cancelled.
     pub(in super::super) fn configure(&mut self, requester: &Jid, form: &Form) -> Result<Effects, StanzaError> {
         match form.kind {
             FormKind::Cancel if self.is_locked => return Ok(self.destroy(&Destroy::default())),
@@ -100,11 +100,14 @@ impl Room {
             let Some(field) = form.field(name) else { continue };
             let wanted = field.values.iter().filter(|jid| !jid.is_empty()).map(|jid| BareJid::parse(jid));
             let wanted: BTreeSet<_> = wanted.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
-            let has_affiliation = |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
+            let has_affiliation =
+                |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
             for person in self.affiliates.keys().filter(|person| has_affiliation(person) && !wanted.contains(*person)) {
                 changes.entry(person.clone()).or_insert(Affiliation::None);
             }
-            changes.extend(wanted.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)));
+            changes.extend(
+                wanted.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)),
+            );
         }
         let item =
             |(person, to): (BareJid, _)| Item { affiliation: Some(to), jid: Some(person.into()), ..Item::default() };
@@ -120,7 +123,8 @@ impl Room {
         if before.is_non_anonymous != self.config.is_non_anonymous {
             statuses.push(if self.config.is_non_anonymous { Status::NonAnonymous } else { Status::SemiAnonymous });
         }
-        let without_privacy = |config: &RoomConfig| RoomConfig { is_logged: true, is_non_anonymous: true, ..config.clone() };
+        let without_privacy =
+            |config: &RoomConfig| RoomConfig { is_logged: true, is_non_anonymous: true, ..config.clone() };
         if without_privacy(before) != without_privacy(&self.config) {
             statuses.push(Status::ConfigurationChanged);
         }

@@ -12,8 +12,8 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, Envelope, Flags, FullJid, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use super::privileges::initial_role;
 use super::broadcast::PresenceUpdate;
+use super::privileges::initial_role;
 use super::{Effects, Occupant, OccupantSession, Room};
 
 /// The occupant limit of a room whose configuration sets none.
@@ -120,7 +120,8 @@ impl Room {
             (self.config.is_logged, Status::LoggingOn),
             (self.is_locked, Status::Created),
         ];
-        let own_statuses = room_statuses.into_iter().filter_map(|(applies, status)| applies.then_some(status)).collect();
+        let own_statuses =
+            room_statuses.into_iter().filter_map(|(applies, status)| applies.then_some(status)).collect();
         let update = PresenceUpdate { own_statuses, own_versions: versions, ..PresenceUpdate::available(&occupant) };
         self.broadcast_presence(&occupant, &update, &mut effects);
         for message in self.history.select(&join.history, self.config.history_max, &self.jid, *now) {
@@ -194,7 +195,8 @@ impl Room {
         occupant.set_presence(session, presence);
         effects.put_records = vec![old.record_removal(), occupant.record()];
         let new_nick = Some(nick.to_owned());
-        let departure = PresenceUpdate { new_nick, content: Bytes::new(), ..PresenceUpdate::unavailable(&[Status::NickChanged]) };
+        let departure =
+            PresenceUpdate { new_nick, content: Bytes::new(), ..PresenceUpdate::unavailable(&[Status::NickChanged]) };
         self.broadcast_presence(&old, &departure, &mut effects);
         self.put_occupant(occupant.clone());
         self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);

@@ -159,7 +159,8 @@ mod tests {
     #[test]
     fn role_changes_require_sufficient_privileges() {
         for (requester, target, to, expected_error) in ROLES {
-            let outcome = RoleChange { requester: *requester, target: *target, to: *to }.check().map_err(|error| error.condition);
+            let outcome =
+                RoleChange { requester: *requester, target: *target, to: *to }.check().map_err(|error| error.condition);
             assert_eq!(outcome.err(), *expected_error, "{requester:?} makes {target:?} {to:?}");
         }
     }
@@ -167,7 +168,9 @@ mod tests {
     /// §5.2.2: every cell of the table. Rows are the current affiliation, columns the new one.
     #[test]
     fn affiliation_changes_require_sufficient_privileges() {
-        let check = |requester, target, to| AffiliationChange { requester, target, to }.check().map_err(|error| error.condition).err();
+        let check = |requester, target, to| {
+            AffiliationChange { requester, target, to }.check().map_err(|error| error.condition).err()
+        };
         for target in Affiliation::ALL {
             for to in Affiliation::ALL {
                 assert_eq!(check(Owner, target, to), None);

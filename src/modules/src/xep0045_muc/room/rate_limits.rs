@@ -127,7 +127,8 @@ impl RateLimiter {
         let now = self.clock.advance(now);
         let Limits { presences_per_minute, room_presences_per_minute, .. } = self.limits;
         self.account_buckets(account).presences.take(presences_per_minute, now)?;
-        self.domain_buckets(account).map_or(Ok(()), |it| it.presences.take(room_presences_per_minute.div_ceil(2), now))?;
+        self.domain_buckets(account)
+            .map_or(Ok(()), |it| it.presences.take(room_presences_per_minute.div_ceil(2), now))?;
         self.presences.take(room_presences_per_minute, now)
     }
 
@@ -183,11 +184,18 @@ impl RateLimiter {
     ///
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
-    pub(super) fn check_slow_mode(&mut self, account: &BareJid, seconds: u32, now: Timestamp) -> Result<(), StanzaError> {
+    pub(super) fn check_slow_mode(
+        &mut self,
+        account: &BareJid,
+        seconds: u32,
+        now: Timestamp,
+    ) -> Result<(), StanzaError> {
         let now = self.clock.advance(now);
         let last_message_at = &mut self.account_buckets(account).last_message_at;
         if last_message_at.is_some_and(|at| now.0 < at.0 + u64::from(seconds) * 1_000) {
-            return Err(rate_limit_error(format!("This room is in slow mode. Wait {seconds} seconds between messages.")));
+            return Err(rate_limit_error(format!(
+                "This room is in slow mode. Wait {seconds} seconds between messages."
+            )));
         }
         *last_message_at = Some(now);
         Ok(())
@@ -220,7 +228,8 @@ mod tests {
     #[test]
     fn another_domain_gets_half_of_a_rooms_rate() {
         let mut limiter = limiter(Limits { room_messages_per_minute: 10, ..Limits::default() });
-        let mut count = |domain| (0..20).filter(|at| is_message_allowed(&mut limiter, &format!("u{at}@{domain}"), 1_000)).count();
+        let mut count =
+            |domain| (0..20).filter(|at| is_message_allowed(&mut limiter, &format!("u{at}@{domain}"), 1_000)).count();
         assert_eq!([count("flood.example"), count("example.com")], [5, 5]);
     }
 

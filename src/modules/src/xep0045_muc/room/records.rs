@@ -111,10 +111,13 @@ impl Room {
         room.creator = stored.attribute("maker").and_then(|creator| BareJid::from_prepared(creator).ok());
         room.hats = stored.children().filter(|child| child.is(ns::HATS, "hat")).filter_map(read_hat).collect();
         room.subject = value(SUBJECT_KEY).and_then(|value| Envelope::read_standalone(value).ok());
-        room.avatars =
-            value(VCARD_KEY).and_then(|card| Element::parse(card).ok()).map(|it| avatar_hashes(&it)).unwrap_or_default();
+        room.avatars = value(VCARD_KEY)
+            .and_then(|card| Element::parse(card).ok())
+            .map(|it| avatar_hashes(&it))
+            .unwrap_or_default();
         for (name, value) in data {
-            if let Some(person) = name.strip_prefix(AFFILIATION_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok()) {
+            if let Some(person) = name.strip_prefix(AFFILIATION_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
+            {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
             }
         }
@@ -128,7 +131,9 @@ impl Room {
             }
         }
         for message in newest {
-            if let Some(stanza) = message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_muc_user) {
+            if let Some(stanza) =
+                message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
+            {
                 room.add_to_history(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
             }
         }

@@ -83,7 +83,13 @@ impl Room {
         if affiliation >= Affiliation::Member {
             self.reserve_nick(&person, Some(nick.to_owned()), &mut effects);
         } else if is_open {
-            self.set_affiliation(&person, Affiliation::Member, Some(nick.to_owned()), &PresenceUpdate::default(), &mut effects);
+            self.set_affiliation(
+                &person,
+                Affiliation::Member,
+                Some(nick.to_owned()),
+                &PresenceUpdate::default(),
+                &mut effects,
+            );
         } else {
             effects.send.push(self.approval_request(&person, nick));
         }
@@ -95,7 +101,11 @@ impl Room {
     /// # Errors
     /// `forbidden` for a non-administrator, `bad-request` for a form that names no user, `conflict` if the nick has been taken in the
     /// meantime.
-    pub(super) fn handle_registration_approval(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
+    pub(super) fn handle_registration_approval(
+        &mut self,
+        stanza: &Envelope,
+        form: &Form,
+    ) -> Result<Effects, StanzaError> {
         let administrator = stanza.from.as_ref().filter(|from| self.affiliation(from) >= Affiliation::Admin);
         let administrator = administrator.ok_or(Condition::Forbidden)?;
         let (jid, nick) = (form.value(JID_FIELD).ok_or(Condition::BadRequest)?, form.value(NICK_FIELD));

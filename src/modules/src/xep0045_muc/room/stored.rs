@@ -9,10 +9,10 @@ use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::payload::muc::{Affiliation, Item};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
-use super::history::with_delay;
-use super::records::{SUBJECT_KEY, room_record};
-use super::messages::without_muc_user;
 use super::broadcast::occupant_id;
+use super::history::with_delay;
+use super::messages::without_muc_user;
+use super::records::{SUBJECT_KEY, room_record};
 use super::{Affiliate, DIRECTORY_KEY, Listing, ROOM_KEY, RoomConfig, affiliation_key};
 
 pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
@@ -73,7 +73,8 @@ impl StoredRoom {
     /// Returns the store changes that write the room's configuration and, for a public room, its listing.
     pub fn changes(&self) -> impl Iterator<Item = Change> {
         let listing = Listing { name: self.config.name.clone(), only_in_generation: None };
-        let room = Change::DataPut { key: ROOM_KEY.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
+        let room =
+            Change::DataPut { key: ROOM_KEY.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
         let listed =
             self.config.is_public.then(|| Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() });
         std::iter::once(room).chain(listed)

@@ -88,8 +88,9 @@ impl Room {
         }
         let changed = known.since.as_deref().and_then(|since| self.list_version.changes_since(since));
         let since = known.since.clone().filter(|_| changed.is_some());
-        let all =
-            || self.affiliates.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect();
+        let all = || {
+            self.affiliates.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect()
+        };
         let item = |(person, affiliation): (BareJid, Affiliation)| Item {
             affiliation: Some(affiliation),
             jid: Some(person.into()),
@@ -97,7 +98,8 @@ impl Room {
         };
         // XEP-0463 §5.2: a user who moved from a list that the reader may read to one that it may not is reported as `none`. Users who
         // were in no readable list are omitted (T35).
-        let may_read = |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
+        let may_read =
+            |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
         let seen = |(person, [was, is]): (BareJid, [Affiliation; 2])| match may_read(is) {
             true => Some((person, is)),
             false => may_read(was).then_some((person, Affiliation::None)),

@@ -43,5 +43,9 @@ fn an_administrator_removes_an_occupant() {
     let (crone, [_hag]) = room_with_occupants(&world, &[], [HAG]);
     let kick = "<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='none'/></query>";
     admin_request(&world, ROOM, true, kick);
-    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
+    crone.receives(&unavailable_presence(
+        "thirdwitch",
+        "affiliation='none' jid='hag66@example.com/pda' role='none'",
+        &[307],
+    ));
 }

@@ -1,6 +1,6 @@
 //! Tests of room history and the room archive (XEP-0045 §7.9, XEP-0313).
 
-use super::{HAG, OCCUPANT_ID, NO_SUBJECT, ROOM, configure, room_with_occupants, join, error, send_groupchat, world};
+use super::{HAG, NO_SUBJECT, OCCUPANT_ID, ROOM, configure, error, join, room_with_occupants, send_groupchat, world};
 
 /// §7.9: history imported by an owner carries only its original timestamp.
 #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::testing::{Actor, World};
 
-use super::{HAG, ROOM, configure, room_with_occupants, join, unavailable_presence, rooms};
+use super::{HAG, ROOM, configure, join, room_with_occupants, rooms, unavailable_presence};
 use crate::xep0045_muc::{Config, Creation};
 
 const SERVICE: &str = "rooms.example.com";
@@ -38,7 +38,10 @@ fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
     assert!(prompt.contains("status='executing'") && prompt.contains("var='owner'"), "{prompt}");
     let fields = [("room", "coven"), ("owner", "crone1@example.com"), ("name", "Heath")];
     let created = command(&nurse, "create", &fields);
-    assert!(created.contains("id='q'") && created.contains("status='completed'") && created.contains(SERVICE), "{created}");
+    assert!(
+        created.contains("id='q'") && created.contains("status='completed'") && created.contains(SERVICE),
+        "{created}"
+    );
     let again = command(&nurse, "create", &fields);
     assert!(again.contains("<conflict"), "{again}");
     let listed = command(&nurse, "list", &[]);
@@ -77,7 +80,11 @@ fn server_admin_has_owner_privileges_in_every_room() {
         "<iq type='set' id='k' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item nick='thirdwitch' role='none'/></query></iq>"
     ));
-    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='none'", &[307]));
+    crone.receives(&unavailable_presence(
+        "thirdwitch",
+        "affiliation='none' jid='hag66@example.com/pda' role='none'",
+        &[307],
+    ));
     // Neither a ban nor a members-only room locks the administrator out.
     crone.sends(&format!(
         "<iq type='set' id='b' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\

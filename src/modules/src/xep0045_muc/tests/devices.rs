@@ -7,7 +7,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::stanza_id::StanzaId;
 
 use super::extensions::remaining_xml;
-use super::{Config, ROOM, room_with_occupants, join, unavailable_presence, rooms, send_groupchat};
+use super::{Config, ROOM, join, room_with_occupants, rooms, send_groupchat, unavailable_presence};
 use crate::xep0054_vcard::VCards;
 use crate::xep0280_carbons::Carbons;
 use crate::xep0313_archive::Archive;
@@ -21,7 +21,11 @@ fn world() -> World {
 }
 
 /// Sets up a room, and returns its owner and Kim's phone and laptop. Both devices have carbons enabled.
-fn room_with_two_devices<'w>(world: &'w World, config: &[(&str, &str)], laptop_nick: &str) -> (Actor<'w>, [Actor<'w>; 2]) {
+fn room_with_two_devices<'w>(
+    world: &'w World,
+    config: &[(&str, &str)],
+    laptop_nick: &str,
+) -> (Actor<'w>, [Actor<'w>; 2]) {
     let (crone, devices) =
         room_with_occupants(world, config, [("kim@example.com/phone", "kim"), ("kim@example.com/laptop", laptop_nick)]);
     devices.iter().for_each(|device| device.sends("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>"));

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use vesta_engine::testing::{Actor, World};
 
 use super::super::{Config, Limits, Rooms};
-use super::{HAG, OCCUPANT_ID, ROOM, WISE, with_list_version, configure, room_with_occupants, join, available_presence, rooms, send_groupchat, world};
+use super::{
+    HAG, OCCUPANT_ID, ROOM, WISE, available_presence, configure, join, room_with_occupants, rooms, send_groupchat,
+    with_list_version, world,
+};
 use crate::xep0313_archive;
 
 /// The next stanza that `actor` received, as XML.
@@ -295,11 +298,23 @@ fn config_form_lists_room_owners_and_admins() {
         with_list_version(&available_presence(nick, item, codes).replace(&format!("<item {item}/>"), &with_actor))
     };
     configure(&crone, &[("roomadmins", "hag66@example.com")]);
-    hag.receives(&changed_presence("thirdwitch", "affiliation='admin' jid='hag66@example.com/pda' role='moderator'", &[110]));
+    hag.receives(&changed_presence(
+        "thirdwitch",
+        "affiliation='admin' jid='hag66@example.com/pda' role='moderator'",
+        &[110],
+    ));
     world.forget_received();
     configure(&crone, &[("roomowners", "hag66@example.com")]);
-    hag.receives(&changed_presence("firstwitch", "affiliation='none' jid='crone1@example.com/desktop' role='participant'", &[]));
-    hag.receives(&changed_presence("thirdwitch", "affiliation='owner' jid='hag66@example.com/pda' role='moderator'", &[110]));
+    hag.receives(&changed_presence(
+        "firstwitch",
+        "affiliation='none' jid='crone1@example.com/desktop' role='participant'",
+        &[],
+    ));
+    hag.receives(&changed_presence(
+        "thirdwitch",
+        "affiliation='owner' jid='hag66@example.com/pda' role='moderator'",
+        &[110],
+    ));
 }
 
 /// §9.3: an absent user's new affiliation is announced to the occupants who may see it.

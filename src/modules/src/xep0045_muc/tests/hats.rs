@@ -2,7 +2,7 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, OCCUPANT_ID, ROOM, room_with_occupants, error, muc_user, world};
+use super::{HAG, OCCUPANT_ID, ROOM, error, muc_user, room_with_occupants, world};
 
 const TEACHER: &str = "http://tech.example.edu/hats#Teacher";
 

@@ -2,7 +2,7 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, configure, room_with_occupants, join, available_presence, world};
+use super::{HAG, ROOM, available_presence, configure, join, room_with_occupants, world};
 
 /// §7.8.2: an occupant sends an invitation, and the invitee declines.
 #[test]

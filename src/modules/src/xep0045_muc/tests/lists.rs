@@ -5,7 +5,10 @@ use std::sync::Arc;
 use vesta_engine::testing::{Actor, World};
 
 use super::super::{Config, Limits};
-use super::{HAG, ROOM, WISE, configure, room_with_occupants, join, error, unavailable_presence, available_presence, rooms, send_groupchat, world};
+use super::{
+    HAG, ROOM, WISE, available_presence, configure, error, join, room_with_occupants, rooms, send_groupchat,
+    unavailable_presence, world,
+};
 
 /// Fields of a room's configuration.
 type Fields = &'static [(&'static str, &'static str)];
@@ -103,7 +106,11 @@ fn hidden_room_does_not_reveal_subject_to_outsiders() {
     for (witch, is_revealed) in [(crone, true), (hag, false)] {
         let info = disco_query(&witch, ROOM, "info");
         assert!(info.contains("muc_hidden"), "{info}");
-        assert_eq!(info.contains("muc#roominfo_subject") && info.contains("muc#roominfo_occupants"), is_revealed, "{info}");
+        assert_eq!(
+            info.contains("muc#roominfo_subject") && info.contains("muc#roominfo_occupants"),
+            is_revealed,
+            "{info}"
+        );
     }
 }
 

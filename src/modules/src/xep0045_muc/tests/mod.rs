@@ -2,9 +2,9 @@
 
 mod administration;
 mod archive;
-mod extensions;
 mod commands;
 mod devices;
+mod extensions;
 mod hats;
 mod invitations;
 mod lists;
@@ -130,7 +130,11 @@ fn joining_a_nonexistent_room_creates_an_instant_room() {
         &[110, 170],
     ));
     hag.receives(NO_SUBJECT);
-    crone.receives(&available_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[]));
+    crone.receives(&available_presence(
+        "thirdwitch",
+        "affiliation='none' jid='hag66@example.com/pda' role='participant'",
+        &[],
+    ));
     world.nobody_receives_anything();
 }
 
@@ -160,7 +164,8 @@ fn groupchat_message_reaches_all_occupants_and_later_joiners() {
 #[test]
 fn room_state_survives_a_leader_change() {
     let world = world();
-    let (crone, [hag, wise]) = room_with_occupants(&world, &[("moderatedroom", "1"), ("roomname", "A Dark Cave")], [HAG, WISE]);
+    let (crone, [hag, wise]) =
+        room_with_occupants(&world, &[("moderatedroom", "1"), ("roomname", "A Dark Cave")], [HAG, WISE]);
     send_groupchat(&crone, "Thrice");
     world.forget_received();
     world.forget_caches();
@@ -296,7 +301,8 @@ fn forged_room_elements_are_stripped_from_messages() {
          <stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='forged'/>\
          <x xmlns='http://jabber.org/protocol/muc#user'><status code='307'/></x></message>"
     ));
-    crone.receives(&format!("<message from='{ROOM}/thirdwitch' type='groupchat'><body>!</body>{OCCUPANT_ID}</message>"));
+    crone
+        .receives(&format!("<message from='{ROOM}/thirdwitch' type='groupchat'><body>!</body>{OCCUPANT_ID}</message>"));
 }
 
 /// §4.2: everybody may speak in an unmoderated room. §5.1.3: an assigned role survives an affiliation change.

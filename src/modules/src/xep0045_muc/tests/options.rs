@@ -4,7 +4,7 @@ use vesta_engine::testing::Actor;
 use vesta_xmpp::ns;
 
 use super::lists::disco_query;
-use super::{HAG, ROOM, WISE, configure, room_with_occupants, join, unavailable_presence, send_groupchat, world};
+use super::{HAG, ROOM, WISE, configure, join, room_with_occupants, send_groupchat, unavailable_presence, world};
 
 /// §10.2.1: each privacy-related change has its own status code, and all other changes share one.
 #[test]
@@ -61,7 +61,11 @@ fn private_messages_are_restricted_by_sender_role() {
             "<iq type='set' id='v' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='participant'/></query></iq>"
         ));
         world.forget_received();
-        assert_eq!([visitor, can_send_private(&hag, "firstwitch"), can_send_private(&crone, "thirdwitch")], expected, "{allowed}");
+        assert_eq!(
+            [visitor, can_send_private(&hag, "firstwitch"), can_send_private(&crone, "thirdwitch")],
+            expected,
+            "{allowed}"
+        );
     }
 }
 

@@ -2,7 +2,10 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, OCCUPANT_ID, NO_SUBJECT, ROOM, WISE, room_with_occupants, join, error, unavailable_presence, available_presence, send_groupchat, world};
+use super::{
+    HAG, NO_SUBJECT, OCCUPANT_ID, ROOM, WISE, available_presence, error, join, room_with_occupants, send_groupchat,
+    unavailable_presence, world,
+};
 
 /// §7.2.5 to §7.2.9: the errors for a refused join.
 #[test]
@@ -94,9 +97,15 @@ fn occupant_can_probe_another_occupants_presence() {
     let ask = |actor: &Actor<'_>, target: &str| actor.sends(&format!("<presence type='probe' to='{target}'/>"));
     ask(&hag, &format!("{ROOM}/firstwitch"));
     let away = "<show>away</show></presence>";
-    hag.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]).replace("</presence>", away));
+    hag.receives(
+        &available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]).replace("</presence>", away),
+    );
     ask(&hag, &format!("{ROOM}/thirdwitch"));
-    hag.receives(&available_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/pda' role='participant'", &[110]));
+    hag.receives(&available_presence(
+        "thirdwitch",
+        "affiliation='none' jid='hag66@example.com/pda' role='participant'",
+        &[110],
+    ));
     ask(&hag, &format!("{ROOM}/secondwitch"));
     hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]).replace(OCCUPANT_ID, ""));
     // A non-occupant is told that it is not in the room, also if the room no longer exists.
@@ -123,12 +132,18 @@ fn leave_or_disconnect_broadcasts_unavailable_presence() {
     let item = "affiliation='none' jid='hag66@example.com/pda' role='none'";
     let status = "<status>gone where the goblins go</status></presence>";
     crone.receives(&unavailable_presence("thirdwitch", item, &[]).replace("</presence>", status));
-    wise.receives(&unavailable_presence("thirdwitch", "affiliation='none' role='none'", &[]).replace("</presence>", status));
+    wise.receives(
+        &unavailable_presence("thirdwitch", "affiliation='none' role='none'", &[]).replace("</presence>", status),
+    );
     // Some clients recognize the confirmation of their exit by its id.
     let own = unavailable_presence("thirdwitch", item, &[110]).replace("</presence>", status);
     hag.receives(&own.replace("<presence", "<presence id='1'"));
     wise.disconnects();
-    crone.receives(&unavailable_presence("secondwitch", "affiliation='none' jid='wiccarocks@example.net/laptop' role='none'", &[]));
+    crone.receives(&unavailable_presence(
+        "secondwitch",
+        "affiliation='none' jid='wiccarocks@example.net/laptop' role='none'",
+        &[],
+    ));
     world.nobody_receives_anything();
 }
 
@@ -165,7 +180,11 @@ fn two_clients_of_one_account_share_a_nick() {
     hag.takes();
     world.nobody_receives_anything();
     phone.disconnects();
-    crone.receives(&unavailable_presence("thirdwitch", "affiliation='none' jid='hag66@example.com/phone' role='none'", &[]));
+    crone.receives(&unavailable_presence(
+        "thirdwitch",
+        "affiliation='none' jid='hag66@example.com/phone' role='none'",
+        &[],
+    ));
 }
 
 /// If the shard cannot commit a change, no presence is broadcast and the room stays unchanged.
@@ -186,7 +205,9 @@ fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
 /// P5: the leader that committed an occupant's exit may have failed before broadcasting it.
 #[test]
 fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
-    let absent = |codes: &[u16]| unavailable_presence("thirdwitch", "affiliation='none' role='none'", codes).replace(OCCUPANT_ID, "");
+    let absent = |codes: &[u16]| {
+        unavailable_presence("thirdwitch", "affiliation='none' role='none'", codes).replace(OCCUPANT_ID, "")
+    };
     let leave = format!("<presence type='unavailable' to='{ROOM}/thirdwitch'/>");
     for (members_only, is_broadcast) in [("0", true), ("1", false)] {
         let world = world();

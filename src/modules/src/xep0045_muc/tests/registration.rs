@@ -2,7 +2,7 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, WISE, with_list_version, room_with_occupants, join, error, available_presence, world};
+use super::{HAG, ROOM, WISE, available_presence, error, join, room_with_occupants, with_list_version, world};
 
 const FORM_TYPE: &str = "<field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#register</value></field>";
 

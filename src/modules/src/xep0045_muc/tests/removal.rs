@@ -5,7 +5,7 @@ use vesta_engine::testing::World;
 use vesta_xmpp::Secret;
 
 use super::extensions::{query_archive, remaining_xml};
-use super::{ROOM, room_with_occupants, join, send_groupchat, world};
+use super::{ROOM, join, room_with_occupants, send_groupchat, world};
 
 const CRONE: &str = "crone1@example.com";
 const MEMBERS_ONLY: [(&str, &str); 2] = [("persistentroom", "1"), ("membersonly", "1")];

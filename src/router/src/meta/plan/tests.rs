@@ -115,7 +115,8 @@ impl ModelCluster {
         for shard in 0..self.view.shards.len() {
             let placed = &self.view.shards[shard];
             if placed.leader.is_none_or(|leader| !self.is_reachable(leader) || !placed.voters.contains(&leader)) {
-                let candidates: Vec<_> = placed.voters.iter().copied().filter(|node| self.is_reachable(*node)).collect();
+                let candidates: Vec<_> =
+                    placed.voters.iter().copied().filter(|node| self.is_reachable(*node)).collect();
                 let at = self.random_below(candidates.len().max(1));
                 self.view.shards[shard].leader = candidates.get(at).copied();
             }
@@ -189,8 +190,7 @@ fn shards_stay_balanced_when_scaling_from_one_router_to_sixteen_and_back() {
         for size in [1, 3, 5, 9, 16, 9, 5, 3, 1, 2, 1] {
             cluster.join_up_to(size);
             while cluster.staying_count() > size {
-                let staying: Vec<_> =
-                    cluster.view.members.iter().filter(|it| !it.leaving).map(|it| it.node).collect();
+                let staying: Vec<_> = cluster.view.members.iter().filter(|it| !it.leaving).map(|it| it.node).collect();
                 let at = cluster.random_below(staying.len());
                 cluster.member(staying[at]).leaving = true;
             }

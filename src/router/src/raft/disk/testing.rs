@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_wire::raft::GroupId;
 
-use super::{Change, Waiter, GroupDisk, WriterCommand, QUEUE_CAPACITY, Write};
+use super::{Change, GroupDisk, QUEUE_CAPACITY, Waiter, Write, WriterCommand};
 use crate::raft::OpenError;
 use crate::raft::codec;
 use crate::raft::database::{RecordId, StoredGroup};
@@ -139,8 +139,7 @@ impl SimulatedDisk {
 impl Storage for SimulatedDisk {
     fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
         let entries = (group, RecordId::Entry(0))..=(group, RecordId::Entry(u64::MAX));
-        let entries =
-            self.image.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
+        let entries = self.image.0.lock().records.range(entries).map(|(_, stored)| stored.clone()).collect::<Vec<_>>();
         let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
         let stored_group = StoredGroup {
             vote: self.image.read(group, RecordId::Vote, codec::decode_vote),

@@ -100,7 +100,12 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 
 /// The offsets of the integrity marks in a journal. Each batch starts a few bytes before its mark.
 fn mark_offsets(bytes: &[u8]) -> Vec<usize> {
-    bytes.windows(16).enumerate().filter(|(_, window)| window == b"vesta-raft-mark\0").map(|(offset, _)| offset).collect()
+    bytes
+        .windows(16)
+        .enumerate()
+        .filter(|(_, window)| window == b"vesta-raft-mark\0")
+        .map(|(offset, _)| offset)
+        .collect()
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, PresenceType, StanzaType};
 
 use super::super::codec;
 use super::super::types::{Entry, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
-use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaState, RouterEntry, MemberStatus};
+use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaState, RouterEntry};
 use crate::shard::state::{Checkpoint, Command, Departed, Resumption, ShardState, Unacked, WindowStart};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/formats");

@@ -14,7 +14,9 @@ use vesta_wire::raft::{
     TransferRequest, Vote, VoteReply, VoteRequest,
 };
 
-use super::cluster::{Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for, wait_for_commands};
+use super::cluster::{
+    Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for, wait_for_commands,
+};
 use crate::raft::{Machine, OpenError, ProposeError, RaftHost, RaftSettings, RestoreError};
 
 /// The network of a node that has no peers.

@@ -18,7 +18,9 @@ async fn group_grows_from_one_voter_to_three_and_removes_the_bootstrap_node() {
     assert_eq!(bootstrap_node.status().learners, [NodeId(4)]);
     wait_for_commands(cluster.group(4), 1).await;
 
-    let Err(ChangeError::NotLeader(Some(successor))) = bootstrap_node.set_members(&[2, 3].map(router), &[], ready(())).await else {
+    let Err(ChangeError::NotLeader(Some(successor))) =
+        bootstrap_node.set_members(&[2, 3].map(router), &[], ready(())).await
+    else {
         panic!("a leaving leader transfers leadership first")
     };
     let successor = cluster.group(successor.0);

@@ -70,7 +70,10 @@ mod tests {
     #[test]
     fn large_stanzas_flush_the_buffer_early() {
         let (mut buffer, show) = (CsiBuffer::default(), "x".repeat(200_000));
-        assert_eq!(["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.try_buffer(&presence(from, &show))), [true, true, false]);
+        assert_eq!(
+            ["a@x/1", "a@x/2", "a@x/3"].map(|from| buffer.try_buffer(&presence(from, &show))),
+            [true, true, false]
+        );
     }
 
     fn message(flags: Flags) -> Arc<Envelope> {

@@ -70,7 +70,8 @@ impl Delivery {
         if let Some(sessions) = self.sessions.lock().as_mut() {
             let hibernation = Some(Hibernation { is_inherited: true, ..Hibernation::default() });
             let checkpoint = CheckpointState::Saved;
-            sessions.insert(key.number, Mailbox { hibernation, checkpoint, is_detached: true, ..Mailbox::inherited(key) });
+            sessions
+                .insert(key.number, Mailbox { hibernation, checkpoint, is_detached: true, ..Mailbox::inherited(key) });
         }
     }
 
@@ -99,14 +100,18 @@ impl Delivery {
         self.read(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
             let (sent, confirmed) = mailbox.outbox.progress()?;
-            Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.essential_sent_stanzas(CHECKPOINT_BYTES_MAX)?))
+            Some((
+                mailbox.progress(inbox, sent, confirmed),
+                mailbox.outbox.essential_sent_stanzas(CHECKPOINT_BYTES_MAX)?,
+            ))
         })
     }
 
     /// The ids of the stored messages that have not been sent to any manager.
     pub fn unsent_entries(&self, key: SessionKey) -> Vec<StoredId> {
-        let entries =
-            |mailbox: &Mailbox| mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.undelivered_ids(sent).collect());
+        let entries = |mailbox: &Mailbox| {
+            mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.undelivered_ids(sent).collect())
+        };
         self.read(key, entries).unwrap_or_default()
     }
 

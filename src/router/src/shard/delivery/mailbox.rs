@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
-use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
+use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
@@ -53,7 +53,7 @@ pub(super) struct Mailbox {
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) resume_attempt: u64,
-    /// Set during a resumption, and notified of each step towards [`Delivery::settled`].
+    /// Set during a resumption, and notified of each step towards [`Delivery::settled_counts`](super::Delivery::settled_counts).
     pub(super) fence: Option<Arc<Notify>>,
 }
 
@@ -100,7 +100,11 @@ impl Mailbox {
             stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
         }
         let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
-        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 1 }));
+        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed {
+            stanza,
+            guard: AckGuard::none(),
+            other_holders: 1,
+        }));
         OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
     }
 
@@ -127,15 +131,17 @@ impl Mailbox {
     pub(super) fn has_received(&self, stanza: &Envelope, entry: Option<BroadcastEntry>) -> bool {
         self.inbox.is_some()
             && match entry {
-                Some(entry) => self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry)),
+                Some(entry) => {
+                    self.high_water_marks.as_ref().is_none_or(|high_water_marks| high_water_marks.covers(entry))
+                }
                 None => {
                     let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        true => self.announced.contains(stanza.logged),
+                        true => self.announced.contains(stanza.stored_id()),
                         // An offline message may be older than many that have arrived.
-                        false => self.announced.contains_explicitly(stanza.logged),
+                        false => self.announced.contains_explicitly(stanza.stored_id()),
                     };
-                    let is_known = was_announced || self.outbox.has_seen_stored(stanza.logged);
-                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_copy(stanza.logged))
+                    let is_known = was_announced || self.outbox.has_seen_stored(stanza.stored_id());
+                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_copy(stanza.stored_id()))
                 }
             }
     }

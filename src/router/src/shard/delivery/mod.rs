@@ -28,7 +28,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::dedup::DedupTable;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::attach::{Inbound, Target};
-use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
+use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::client_state::ClientState;
@@ -37,10 +37,10 @@ use vesta_xmpp::hash::HashMap;
 use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::mailbox::Mailbox;
-use self::outbox::{ReleasedGuards, ByMessage, is_to_bare_jid};
+use self::outbox::{ByMessage, ReleasedGuards, is_to_bare_jid};
 use self::shares::SlowReader;
 use crate::routing::AckGuard;
-use crate::routing::managers::{ManagerHandle, InFlightStanza};
+use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
 pub use hand_over::MailboxSnapshot;
 pub use inbox::Arrival;
@@ -147,7 +147,12 @@ impl Delivery {
     }
 
     /// Handles a manager's announcement of a session's progress. Returns `None` if the leadership has ended.
-    pub fn on_announced(&self, key: SessionKey, link: Arc<ManagerHandle>, progress: SessionProgress) -> Option<Announcement> {
+    pub fn on_announced(
+        &self,
+        key: SessionKey,
+        link: Arc<ManagerHandle>,
+        progress: SessionProgress,
+    ) -> Option<Announcement> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
         let inbox = Inbox::inherited(progress.accepted, progress.sent);
@@ -196,7 +201,11 @@ impl Delivery {
             mailbox.announced = progress.entries.clone();
         }
         let mut released = mailbox.outbox.apply_announcement(&progress.entries, &progress.high_water_marks);
-        progress.high_water_marks.0.into_iter().for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
+        progress
+            .high_water_marks
+            .0
+            .into_iter()
+            .for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
         // The link's writer is already draining this outbox.
         let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
         released.extend(mailbox.outbox.resynchronise(progress.received, progress.delivered));
@@ -222,7 +231,7 @@ impl Delivery {
     pub fn was_sent_to(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let was_sent_to = |mailbox: &mut Mailbox| match stanza.unstored_dedup_key() {
             Some(dedup_key) => mailbox.outbox.has_seen_unstored(dedup_key),
-            None => mailbox.outbox.has_seen_stored(stanza.logged),
+            None => mailbox.outbox.has_seen_stored(stanza.stored_id()),
         };
         self.update_in_epoch(key.number, Epoch(key.epoch), was_sent_to).unwrap_or(false)
     }
@@ -233,13 +242,16 @@ impl Delivery {
 
     /// The stanzas that a session's client has not confirmed, oldest first.
     pub fn unacked(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.outbox.stanzas_after(Sequence(0)).cloned().collect())
-            .unwrap_or_default()
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            mailbox.outbox.stanzas_after(Sequence(0)).cloned().collect()
+        })
+        .unwrap_or_default()
     }
 
     /// Whether a stanza would go to the session's manager at once.
     pub fn can_deliver_now(&self, key: SessionKey) -> bool {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging).unwrap_or(false)
+        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging)
+            .unwrap_or(false)
     }
 
     /// Handles a lost link: the `in_flight` stanzas are held in their outboxes again, with their guards. Returns `false` if the leadership
@@ -266,7 +278,8 @@ impl Delivery {
     /// Holds a stanza that a manager refused until the session is announced again or ends. Returns `false` if the leadership that sent it
     /// has ended.
     pub fn on_refused(&self, on_refused: &InFlightStanza) -> bool {
-        self.has_sent(on_refused) && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, on_refused)).is_some()
+        self.has_sent(on_refused)
+            && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, on_refused)).is_some()
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.
@@ -327,7 +340,13 @@ impl Delivery {
 
     /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
     /// announced, is being resumed or hibernates.
-    pub fn register_frame(&self, number: u64, epoch: Epoch, sequence: Sequence, frame: Option<&Inbound>) -> Option<Arrival> {
+    pub fn register_frame(
+        &self,
+        number: u64,
+        epoch: Epoch,
+        sequence: Sequence,
+        frame: Option<&Inbound>,
+    ) -> Option<Arrival> {
         self.update_in_epoch(number, epoch, |it| {
             let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
             Some(match frame {
@@ -392,7 +411,8 @@ fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
 
 /// Merges another session's messages into `shared`, each once, keeping both orders (P3).
 fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
-    let positions: ByMessage<usize> = shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
+    let positions: ByMessage<usize> =
+        shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
     let (mut others, mut taken, mut unique) = (std::mem::take(shared).into_iter(), 0, Vec::new());
     for stanza in mailbox {
         match positions.get(&Arc::as_ptr(&stanza)) {
@@ -411,7 +431,11 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
 }
 
 /// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
-fn leave_to_other_sessions(undelivered: &mut [Unconfirmed], others: &[SessionKey], sessions: &mut HashMap<u64, Mailbox>) {
+fn leave_to_other_sessions(
+    undelivered: &mut [Unconfirmed],
+    others: &[SessionKey],
+    sessions: &mut HashMap<u64, Mailbox>,
+) {
     let messages = undelivered.iter_mut().filter(|it| outlives_session(&it.stanza));
     let mut counts: ByMessage<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
     if counts.is_empty() {

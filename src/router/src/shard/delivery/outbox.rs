@@ -14,8 +14,8 @@ use std::sync::Arc;
 
 use vesta_engine::message_store::StoredId;
 use vesta_wire::Sequence;
-use vesta_wire::high_water::{BroadcastEntry, ReceivedMessages, HighWaterMarks};
-use vesta_xmpp::{Envelope, Flags, MessageType, DedupKey, StanzaType};
+use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
+use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
 use self::thinning::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
@@ -309,7 +309,8 @@ impl Outbox {
         self.delivered = self.delivered.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
         self.sent = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent);
-        let received_stanzas = self.stanzas.iter_mut().take(self.sent).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
+        let received_stanzas =
+            self.stanzas.iter_mut().take(self.sent).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
         released.extend(received_stanzas.filter(AckGuard::is_awaited));
         self.remove_unsent_placeholders();
         released
@@ -322,15 +323,19 @@ impl Outbox {
         if self.first_sequence.is_some() {
             return ReleasedGuards::new();
         }
-        let is_duplicate = |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
-            _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
-            (Some(entry), true) => marks.covers(entry),
-            (Some(entry), false) => marks.is_late(stanza, entry),
-            (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => entries.unstored().contains(dedup_key),
-            (None, true) => entries.contains(stanza.logged),
-            (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.logged),
-        };
-        let (received_stanzas, remaining) = std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
+        let is_duplicate =
+            |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
+                _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
+                (Some(entry), true) => marks.covers(entry),
+                (Some(entry), false) => marks.is_late(stanza, entry),
+                (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => {
+                    entries.unstored().contains(dedup_key)
+                }
+                (None, true) => entries.contains(stanza.stored_id()),
+                (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.stored_id()),
+            };
+        let (received_stanzas, remaining) =
+            std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
         self.stanzas = remaining;
         self.load = Load::default();
         self.stanzas.iter().for_each(|it| self.load.add(&it.stanza));
@@ -357,7 +362,9 @@ impl Outbox {
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
     pub fn delivered_entries(&self, delivered: Sequence) -> ReceivedMessages {
         let mut unstored = self.entries.unstored().clone();
-        self.stanzas_after(delivered).filter_map(|stanza| stanza.unstored_dedup_key()).for_each(|dedup_key| unstored.forget(dedup_key));
+        self.stanzas_after(delivered)
+            .filter_map(|stanza| stanza.unstored_dedup_key())
+            .for_each(|dedup_key| unstored.forget(dedup_key));
         let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
         self.entries.without(&undelivered).with_unstored(unstored)
     }
@@ -383,7 +390,8 @@ impl Outbox {
         self.sent += stanzas.len();
         stanzas.iter().for_each(|stanza| self.load.add(stanza));
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
-        let restored = stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 0 });
+        let restored =
+            stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 0 });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
     }
 
@@ -447,12 +455,15 @@ impl Outbox {
 
     /// The stanzas after `delivered`.
     pub fn stanzas_after(&self, delivered: Sequence) -> impl Iterator<Item = &Arc<Envelope>> {
-        let delivered_count = self.first_sequence.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
+        let delivered_count =
+            self.first_sequence.map_or(0, |first| delivered.0.saturating_add(1).saturating_sub(first));
         self.stanzas.iter().skip(usize::try_from(delivered_count).unwrap_or(usize::MAX)).map(|it| &it.stanza)
     }
 
     /// The ids of the stored messages after `delivered`.
     pub fn undelivered_ids(&self, delivered: Sequence) -> impl Iterator<Item = StoredId> {
-        self.stanzas_after(delivered).map(|stanza| StoredId(stanza.account_stored_id())).filter(|stored_id| *stored_id > StoredId(0))
+        self.stanzas_after(delivered)
+            .map(|stanza| StoredId(stanza.account_stored_id()))
+            .filter(|stored_id| *stored_id > StoredId(0))
     }
 }

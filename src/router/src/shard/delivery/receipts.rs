@@ -13,7 +13,8 @@ impl Delivery {
     /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are abandoned, one of the
     /// `eligible` sessions must be connected instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
-        let mut pending: Vec<_> = recipients.iter().map(|sessions| self.reachable_or_eligible(sessions, eligible)).collect();
+        let mut pending: Vec<_> =
+            recipients.iter().map(|sessions| self.reachable_or_eligible(sessions, eligible)).collect();
         let mut to_confirm = pending.concat();
         to_confirm.sort_unstable();
         to_confirm.dedup();

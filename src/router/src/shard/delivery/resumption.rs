@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 use vesta_engine::SessionKey;
 use vesta_engine::message_store::StoredId;
-use vesta_wire::high_water::{ReceivedMessages, HighWaterMarks};
+use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::Envelope;
 
@@ -110,8 +110,12 @@ impl Delivery {
         mailbox.link = None;
         mailbox.lagging = false;
         let missed = mailbox.end_csi_buffering() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
-        let progress =
-            SessionProgress { received: delivered, delivered, entries: mailbox.announced.clone(), ..SessionProgress::default() };
+        let progress = SessionProgress {
+            received: delivered,
+            delivered,
+            entries: mailbox.announced.clone(),
+            ..SessionProgress::default()
+        };
         mailbox.checkpoint = CheckpointState::None;
         let released = self.attach(mailbox, key, Some(link), progress);
         drop(sessions);

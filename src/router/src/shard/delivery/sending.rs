@@ -12,7 +12,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{LaggingSessions, Delivery};
+use super::{Delivery, LaggingSessions};
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, MessageId};
 
@@ -97,11 +97,11 @@ impl Delivery {
         // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
         // come again from its source's next leader, before the session's high-water marks are known.
         let is_before_announcement = entry.is_some() && mailbox.inbox.is_none();
-        let is_offline = stanza.flags.has(Flags::DELAY) && stanza.logged > 0;
+        let is_offline = stanza.flags.has(Flags::DELAY) && stanza.stored_id() > 0;
         if !is_retransmitted && !is_before_announcement && !is_offline {
             return false;
         }
-        let name = self.recent.hash_key((number, entry.map(|entry| entry.source), stanza.logged));
+        let name = self.recent.hash_key((number, entry.map(|entry| entry.source), stanza.stored_id()));
         let may_be_duplicate = is_retransmitted || (is_offline && entry.is_none());
         let is_duplicate = may_be_duplicate && (mailbox.has_received(stanza, entry) || self.recent.contains(name));
         if !is_duplicate {
@@ -109,21 +109,29 @@ impl Delivery {
             return false;
         }
         if entry.is_none() && outgoing.targets == 1 {
-            mailbox.outbox.take_sole_responsibility(MessageId::Stored(stanza.logged));
+            mailbox.outbox.take_sole_responsibility(MessageId::Stored(stanza.stored_id()));
         }
         true
     }
 
     /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
     /// leader. `searched_links` lists the links that were already searched for the first copy.
-    fn await_first_copy(&self, mailbox: &mut Mailbox, outgoing: Outgoing<'_>, searched_links: &mut Vec<Arc<ManagerHandle>>) {
-        let Some(message) = outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::of_account_message(outgoing.stanza))
+    fn await_first_copy(
+        &self,
+        mailbox: &mut Mailbox,
+        outgoing: Outgoing<'_>,
+        searched_links: &mut Vec<Arc<ManagerHandle>>,
+    ) {
+        let Some(message) =
+            outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::of_account_message(outgoing.stanza))
         else {
             return;
         };
         if let Some(existing_guard) = mailbox.outbox.guard_of(message) {
             existing_guard.join(outgoing.guard);
-        } else if let Some(link) = mailbox.link.as_ref().filter(|_| !searched_links.iter().any(|link| mailbox.uses_link(link))) {
+        } else if let Some(link) =
+            mailbox.link.as_ref().filter(|_| !searched_links.iter().any(|link| mailbox.uses_link(link)))
+        {
             link.join_guard_to_message(self.shard, message, outgoing.guard);
             searched_links.push(link.clone());
         }

@@ -84,11 +84,17 @@ fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
     let (link, _receiver) = link(8);
     delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
-    let progress =
-        SessionProgress { received: Sequence(9), delivered: Sequence(9), accepted: Sequence(4), ..SessionProgress::default() };
+    let progress = SessionProgress {
+        received: Sequence(9),
+        delivered: Sequence(9),
+        accepted: Sequence(4),
+        ..SessionProgress::default()
+    };
     let announcement = delivery.on_announced(KEY, link.clone(), progress);
     assert_eq!(announcement.map(|it| it.accepted), Some(Sequence(4)));
-    let Some(ToManager::Deliver { targets, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
+    let Some(ToManager::Deliver { targets, .. }) = next_frame(&delivery, &link) else {
+        panic!("no frame was delivered")
+    };
     assert_eq!(targets[0].sequence, Sequence(10));
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
 }
@@ -160,7 +166,8 @@ fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again()
         while next_frame(&delivery, &new).is_some() {}
 
         assert!(delivery.link_lost(&old, &old.mark_closed()));
-        let is_awaited = delivery.update_in_epoch(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
+        let is_awaited =
+            delivery.update_in_epoch(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
         assert_eq!(is_awaited, Some(is_held));
     }
 }
@@ -190,7 +197,8 @@ fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
     delivery.on_bound(other, wide.clone());
     let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
     // `None` means that the result is still pending.
-    let are_received = |recipients: &[Vec<SessionKey>]| delivery.confirm_all_received(&[KEY, other], recipients).now_or_never();
+    let are_received =
+        |recipients: &[Vec<SessionKey>]| delivery.confirm_all_received(&[KEY, other], recipients).now_or_never();
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     assert_eq!(are_received(&one_for_both), None);
     wide.handle_receipt(1, &[]);
@@ -379,7 +387,11 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
     let entries = ReceivedMessages::new(0, [10, 30]);
-    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(2), entries, ..SessionProgress::default() });
+    delivery.on_announced(
+        KEY,
+        link.clone(),
+        SessionProgress { received: Sequence(2), entries, ..SessionProgress::default() },
+    );
     for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::MAYBE_DELIVERED);
@@ -398,7 +410,11 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
             delivery.deliver(&[KEY], &Arc::new(offline), &AckGuard::none());
         }
     };
-    let progress = SessionProgress { received: Sequence(2), entries: ReceivedMessages::new(15, [20, 40]), ..SessionProgress::default() };
+    let progress = SessionProgress {
+        received: Sequence(2),
+        entries: ReceivedMessages::new(15, [20, 40]),
+        ..SessionProgress::default()
+    };
     let expected: [(u64, u64, String); 2] = [(1, 3, "waits for long".into()), (1, 4, "waits".into())];
     let (first, mut receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
@@ -412,7 +428,9 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     flush_offline(&delivery);
     delivery.on_announced(KEY, second.clone(), progress);
     for (_, sequence, id) in expected {
-        let Some(ToManager::Deliver { targets, stanza, .. }) = next_frame(&delivery, &second) else { panic!("no frame was delivered") };
+        let Some(ToManager::Deliver { targets, stanza, .. }) = next_frame(&delivery, &second) else {
+            panic!("no frame was delivered")
+        };
         assert_eq!((targets[0].sequence.0, stanza.id.as_deref()), (sequence, Some(&*id)));
     }
     assert!(next_frame(&delivery, &second).is_none());
@@ -446,14 +464,22 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
-    let progress = SessionProgress { received: Sequence(2), entries: ReceivedMessages::new(0, [10, 20]), ..SessionProgress::default() };
+    let progress = SessionProgress {
+        received: Sequence(2),
+        entries: ReceivedMessages::new(0, [10, 20]),
+        ..SessionProgress::default()
+    };
     delivery.on_announced(KEY, link, progress);
     assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
     let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(KEY));
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
-    let arrivals = [("first", 10, Flags::MAYBE_DELIVERED), ("second", 20, Flags::MAYBE_DELIVERED), ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY)];
+    let arrivals = [
+        ("first", 10, Flags::MAYBE_DELIVERED),
+        ("second", 20, Flags::MAYBE_DELIVERED),
+        ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY),
+    ];
     for (id, logged, flags) in arrivals {
         delivery.deliver(&[KEY], &entry(id, logged, flags), &AckGuard::none());
     }
@@ -472,7 +498,11 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
     delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
     delivery.deliver(&[KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
     let undelivered = delivery.remove_session(KEY, &[]).undelivered;
-    assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [0], "one copy, with no other holder");
+    assert_eq!(
+        undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(),
+        [0],
+        "one copy, with no other holder"
+    );
 }
 
 /// P3: the session that was bound first became available later than the other.
@@ -514,8 +544,13 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
     let (link, mut receiver) = link(8);
     delivery.on_bound(KEY, link);
     let none = Flags::default();
-    let arrivals =
-        [("enters", 10, Flags::COPY), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, none), ("a", 11, none), ("b", 12, none)];
+    let arrivals = [
+        ("enters", 10, Flags::COPY),
+        ("a", 11, Flags::MAYBE_DELIVERED),
+        ("b", 12, none),
+        ("a", 11, none),
+        ("b", 12, none),
+    ];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
     let rejoins = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
     for (id, logged, flags) in arrivals.into_iter().chain(rejoins) {
@@ -532,12 +567,20 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     let none = Flags::default();
-    for (id, logged, flags) in [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)] {
+    for (id, logged, flags) in
+        [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)]
+    {
         delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
     }
     let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("a", 11, none)).into_iter().collect());
-    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
+    delivery.on_announced(
+        KEY,
+        link.clone(),
+        SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() },
+    );
+    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
+        panic!("no frame was delivered")
+    };
     assert_eq!(stanza.id.as_deref(), Some("b"));
     assert!(next_frame(&delivery, &link).is_none());
 }
@@ -561,9 +604,16 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     for (id, logged) in [("newer", 12), ("older", 11)] {
         delivery.deliver(&[KEY], &groupchat(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
-    let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("last", 10, Flags::default())).into_iter().collect());
-    delivery.on_announced(KEY, link.clone(), SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() });
-    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else { panic!("no frame was delivered") };
+    let high_water_marks =
+        HighWaterMarks(BroadcastEntry::of(&groupchat("last", 10, Flags::default())).into_iter().collect());
+    delivery.on_announced(
+        KEY,
+        link.clone(),
+        SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() },
+    );
+    let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
+        panic!("no frame was delivered")
+    };
     assert_eq!(stanza.id.as_deref(), Some("newer"));
     assert!(next_frame(&delivery, &link).is_none());
 }

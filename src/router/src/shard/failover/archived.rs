@@ -43,7 +43,8 @@ impl Failover {
         }
         if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
             for Redelivery { key, to_add, .. } in redeliveries {
-                self.delivery.release(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
+                self.delivery
+                    .release(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
             }
         }
     }
@@ -53,7 +54,8 @@ impl Failover {
         let delivered_entries = self.delivery.delivered_entries(key, delivered);
         let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
         // An earlier leader's pending entries may not be loaded yet.
-        pending_entries.extend(self.pending_entries(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
+        pending_entries
+            .extend(self.pending_entries(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
         pending_entries.sort_unstable();
         pending_entries.dedup();
         pending_entries
@@ -118,9 +120,14 @@ mod tests {
         let numbers = |redeliveries: Vec<Redelivery>| {
             redeliveries.iter().map(|redelivery| redelivery.key.number).collect::<Vec<_>>()
         };
-        let redeliveries = [redelivery(1, ENTRIES_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
+        let redeliveries =
+            [redelivery(1, ENTRIES_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
         assert_eq!(numbers(first_batch(redeliveries.iter().cloned())), [1, 3]);
         assert_eq!(numbers(first_batch(redeliveries[3..].iter().cloned())), [4]);
-        assert_eq!(numbers(first_batch([redelivery(5, 2 * ENTRIES_PER_PROPOSAL)].into_iter())), [5], "an oversized one is allowed");
+        assert_eq!(
+            numbers(first_batch([redelivery(5, 2 * ENTRIES_PER_PROPOSAL)].into_iter())),
+            [5],
+            "an oversized one is allowed"
+        );
     }
 }

@@ -58,7 +58,8 @@ impl Failover {
     }
 
     fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
-        let needs_checkpoint = |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
+        let needs_checkpoint =
+            |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
         let record = self.state.read(|state| state.record(key).filter(needs_checkpoint).cloned())?;
         if self.delivery.is_hibernating(key) {
             return None;
@@ -91,16 +92,33 @@ impl Failover {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks } = progress;
-        ToRouter::Announce { term, session, epoch, jid, stream, received, delivered, accepted, sent, received_messages, high_water_marks }
-            .to_bytes()
+        let SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks } =
+            progress;
+        ToRouter::Announce {
+            term,
+            session,
+            epoch,
+            jid,
+            stream,
+            received,
+            delivered,
+            accepted,
+            sent,
+            received_messages,
+            high_water_marks,
+        }
+        .to_bytes()
     }
 
     /// The checkpoint that is replicated with a resumption.
     pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
         let key = record.session.key;
-        let (entries, high_water_marks) = (self.delivery.delivered_entries(key, delivered), self.delivery.high_water_marks(key, delivered));
-        self.announcement(record, SessionProgress { received: delivered, delivered, accepted, sent: accepted, entries, high_water_marks })
+        let (entries, high_water_marks) =
+            (self.delivery.delivered_entries(key, delivered), self.delivery.high_water_marks(key, delivered));
+        self.announcement(
+            record,
+            SessionProgress { received: delivered, delivered, accepted, sent: accepted, entries, high_water_marks },
+        )
     }
 
     /// Restores the resumption checkpoint if the same stream asks again because it got no answer. Returns `false` for another stream, or if
@@ -129,8 +147,23 @@ impl Failover {
         let mut is_restored = false;
         for frame in frames {
             match ToRouter::from_bytes(frame) {
-                Some(ToRouter::Announce { received, delivered, accepted, sent, received_messages, high_water_marks, .. }) => {
-                    let progress = SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
+                Some(ToRouter::Announce {
+                    received,
+                    delivered,
+                    accepted,
+                    sent,
+                    received_messages,
+                    high_water_marks,
+                    ..
+                }) => {
+                    let progress = SessionProgress {
+                        received,
+                        delivered,
+                        accepted,
+                        sent,
+                        entries: received_messages,
+                        high_water_marks,
+                    };
                     is_restored = self.delivery.restore_checkpoint(key, progress);
                 }
                 Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_restored => {

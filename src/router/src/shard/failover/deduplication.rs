@@ -1,7 +1,7 @@
 //! The deduplication window that a new leader reloads (P2), independent of clock skew.
 //!
 //! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two timestamps
-//! of its leaders, at least [`TURN_EVERY`] apart. No message stored since the older one has an id before
+//! of its leaders, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before
 //! [`WindowStart::since`]. If a leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
 
 use std::sync::Arc;
@@ -29,7 +29,11 @@ pub struct Window {
 
 impl Window {
     pub fn new(window_start: WindowStart, recent: Arc<DedupTable>) -> Self {
-        Self { recent, last_advanced: Mutex::new(clock::instant()), min_timestamp: AtomicU64::new(window_start.newest.0) }
+        Self {
+            recent,
+            last_advanced: Mutex::new(clock::instant()),
+            min_timestamp: AtomicU64::new(window_start.newest.0),
+        }
     }
 
     /// The timestamp for new ids: the current time, but never before `min_timestamp`.

@@ -62,7 +62,8 @@ impl Failover {
         self.state.read(|state| {
             let lost = state.managers().filter(|(name, _)| self.is_lost(name, now));
             let lost: Vec<_> = lost.map(|(name, _)| name.clone()).collect();
-            let needs_action = |record: &&Record| self.expiry_action_of(record, lost.contains(&record.manager), now).is_some();
+            let needs_action =
+                |record: &&Record| self.expiry_action_of(record, lost.contains(&record.manager), now).is_some();
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
                 records.filter(needs_action).map(|record| record.session.key).take(SESSIONS_PER_SWEEP).collect()
             };

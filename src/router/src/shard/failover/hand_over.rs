@@ -16,7 +16,7 @@ use vesta_wire::cluster::{HandedOverSession, SessionHandOver};
 use vesta_wire::{Epoch, Sequence, SessionId};
 
 use super::Failover;
-use crate::shard::delivery::{SessionProgress, MailboxSnapshot};
+use crate::shard::delivery::{MailboxSnapshot, SessionProgress};
 
 /// How long the old leader keeps trying to send the sessions. A stopping router waits this long at most.
 const SEND_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -39,11 +39,14 @@ impl Failover {
         let send_all = async {
             while sessions.peek().is_some() {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
-                while let Some(session) = sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL) {
+                while let Some(session) =
+                    sessions.next_if(|it| batch.is_empty() || bytes + encoded_size(it) <= BYTES_PER_CALL)
+                {
                     bytes += encoded_size(&session);
                     batch.push(session);
                 }
-                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch }).await?;
+                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch })
+                    .await?;
             }
             Ok(())
         };
@@ -75,7 +78,10 @@ impl Failover {
         }
     }
 
-    fn encode(&self, MailboxSnapshot { key, progress, stanzas, unsent, frames }: MailboxSnapshot) -> Option<HandedOverSession> {
+    fn encode(
+        &self,
+        MailboxSnapshot { key, progress, stanzas, unsent, frames }: MailboxSnapshot,
+    ) -> Option<HandedOverSession> {
         let record = self.state.read(|state| state.record(key).cloned())?;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
         let sequences = (progress.accepted.0 + 1..).map(Sequence);
@@ -93,11 +99,15 @@ fn encoded_size(session: &HandedOverSession) -> usize {
 
 fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<MailboxSnapshot> {
     let mut frames = frames.into_iter().map(ToRouter::from_bytes);
-    let ToRouter::Announce { epoch, received, delivered, accepted, sent, received_messages, high_water_marks, .. } = frames.next()?? else {
+    let ToRouter::Announce { epoch, received, delivered, accepted, sent, received_messages, high_water_marks, .. } =
+        frames.next()??
+    else {
         return None;
     };
-    let (key, progress) =
-        (SessionKey { number, epoch: epoch.0 }, SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks });
+    let (key, progress) = (
+        SessionKey { number, epoch: epoch.0 },
+        SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks },
+    );
     let mut snapshot = MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
     for frame in frames {
         match frame? {

@@ -97,7 +97,8 @@ impl Failover {
         }
         let Some((progress, stanzas)) = self.delivery.hibernation_checkpoint(key) else { return false };
         let checkpoints = vec![Checkpoint { key, frames: self.checkpoint_frames(record, progress, stanzas) }];
-        self.state.propose(Command::SaveCheckpoints { checkpoints }).await.is_ok() && self.delivery.mark_checkpoint_saved(key)
+        self.state.propose(Command::SaveCheckpoints { checkpoints }).await.is_ok()
+            && self.delivery.mark_checkpoint_saved(key)
     }
 
     /// Tells a manager to drop a hibernating session whose checkpoint has replaced it. Returns whether the manager was told.

@@ -29,8 +29,8 @@ use std::time::Instant;
 
 use futures_util::future::BoxFuture;
 use vesta_engine::SessionKey;
-use vesta_engine::hooks::Activity;
 use vesta_engine::dedup::DedupTable;
+use vesta_engine::hooks::Activity;
 use vesta_wire::Sequence;
 use vesta_wire::attach::Inbound;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};

@@ -89,7 +89,8 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
     };
     let records: Vec<Record> = surviving.all().cloned().collect();
     let departed: Vec<_> = surviving.all_departed().cloned().collect();
-    let mut commands: Vec<_> = records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
+    let mut commands: Vec<_> =
+        records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
     commands.extend(departed.chunks(SESSIONS_PER_PROPOSAL).map(|departed| inherit(Vec::new(), departed.to_vec())));
     for (entity, changes) in surviving.entities().all() {
         let change = |changes| Command::ChangeRecords { entity: entity.clone(), changes };
@@ -106,7 +107,10 @@ impl Failover {
     pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
         let has_survived = |state: &ShardState| state.by_number(key.number).is_some() || state.departed(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
-        if !is_recovered || key.number > self.state.max_earlier_session() || self.state.read(|state| has_survived(state)) {
+        if !is_recovered
+            || key.number > self.state.max_earlier_session()
+            || self.state.read(|state| has_survived(state))
+        {
             return None;
         }
         let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
@@ -145,7 +149,10 @@ mod tests {
         surviving.apply(Command::AdvanceWindow { at: Timestamp(7) });
         let record = |name: usize| RecordChange { name: name.to_string(), value: Some(vec![b'x'; 16 * 1024].into()) };
         let source = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        surviving.apply(Command::ChangeRecords { entity: source, changes: (0..=SESSIONS_PER_PROPOSAL).map(record).collect() });
+        surviving.apply(Command::ChangeRecords {
+            entity: source,
+            changes: (0..=SESSIONS_PER_PROPOSAL).map(record).collect(),
+        });
 
         let mut recovered = ShardState::default();
         for command in recovery_commands(&surviving) {

@@ -21,7 +21,7 @@ const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
     let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
-    is_message && !guard.is_awaited() && (stanza.logged == 0 || !is_archived())
+    is_message && !guard.is_awaited() && (stanza.stored_id() == 0 || !is_archived())
 }
 
 impl Failover {

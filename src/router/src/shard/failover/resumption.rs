@@ -22,7 +22,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_wire::attach::{BoundSession, Digest, RequestId, ResumedSession, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
-use vesta_xmpp::management::{Counters, Refusal, HandledCountTooHigh};
+use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, FullJid, StreamError};
@@ -137,7 +137,11 @@ impl EndedSessionCounts {
 }
 
 /// The command that makes a session resumable. Its client's frames are counted from `sequence`.
-pub fn make_resumable_command(key: SessionKey, sequence: Sequence, resumable: &vesta_wire::attach::Resumable) -> Command {
+pub fn make_resumable_command(
+    key: SessionKey,
+    sequence: Sequence,
+    resumable: &vesta_wire::attach::Resumable,
+) -> Command {
     let resumption = Resumption {
         digest: resumable.digest,
         seconds: resumable.seconds,
@@ -189,7 +193,11 @@ impl Failover {
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let Some(leader) = self.leader.upgrade() else { return };
         if let Err(error) = leader.check_access(account.clone(), resume.generation).await {
-            let reason = if error.condition == Condition::NotAuthorized { RefusalReason::Revoked } else { RefusalReason::AccessCheckFailed };
+            let reason = if error.condition == Condition::NotAuthorized {
+                RefusalReason::Revoked
+            } else {
+                RefusalReason::AccessCheckFailed
+            };
             return resume.refuse(self, &account, reason);
         }
         let Some((key, _)) = self.find_resumable(&account, &resume) else {

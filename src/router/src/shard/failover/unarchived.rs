@@ -30,7 +30,7 @@ const RECEIPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Whether a message may be missing from the store: it was never stored, or it is an offline message, which is deleted on delivery unless
 /// it is archived.
 fn may_be_only_copy(message: &Envelope) -> bool {
-    message.logged == 0 || message.flags.has(Flags::DELAY)
+    message.stored_id() == 0 || message.flags.has(Flags::DELAY)
 }
 
 /// Encodes the leading messages that fit into `BYTES_MAX`.
@@ -66,13 +66,17 @@ impl Failover {
     /// Replicates these sessions' messages after `delivered`, then releases their senders. `false`: a proposal failed.
     pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
         let undelivered = |key: &SessionKey| (*key, self.delivery.undelivered_messages(*key, delivered));
-        let mut to_replicate = sessions.iter().map(undelivered).filter(|(_, undelivered)| undelivered.iter().any(|it| may_be_only_copy(it)));
+        let mut to_replicate = sessions
+            .iter()
+            .map(undelivered)
+            .filter(|(_, undelivered)| undelivered.iter().any(|it| may_be_only_copy(it)));
         loop {
             let batch: Vec<_> = to_replicate.by_ref().take(SESSIONS_PER_PROPOSAL).collect();
             if batch.is_empty() {
                 return true;
             }
-            let sessions = batch.iter().map(|(key, undelivered)| Unacked { key: *key, messages: encode_up_to_limit(undelivered) });
+            let sessions =
+                batch.iter().map(|(key, undelivered)| Unacked { key: *key, messages: encode_up_to_limit(undelivered) });
             if !self.propose_unacked(sessions.collect()).await {
                 return false;
             }
@@ -118,10 +122,12 @@ impl Failover {
         let this = self.clone();
         self.spawn(async move {
             let delivery = &this.delivery;
-            let answers = join_all(sessions.iter().map(|key| timeout(RECEIPT_TIMEOUT, delivery.confirm_received(*key)))).await;
+            let answers =
+                join_all(sessions.iter().map(|key| timeout(RECEIPT_TIMEOUT, delivery.confirm_received(*key)))).await;
             // A session that is being resumed is about to leave its manager.
             let stays_attached = |key| delivery.is_linked(key) && !delivery.is_fenced(key);
-            let received = answers.into_iter().flatten().filter(|(key, is_received)| *is_received && stays_attached(*key));
+            let received =
+                answers.into_iter().flatten().filter(|(key, is_received)| *is_received && stays_attached(*key));
             let keys: Vec<_> = received.map(|(key, _)| key).collect();
             if !keys.is_empty() {
                 // The next sweep retries a failure.

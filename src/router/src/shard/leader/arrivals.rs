@@ -9,9 +9,9 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{NotLeading, SubmitError, ShardLeader, Work};
+use super::{NotLeading, ShardLeader, SubmitError, Work};
 use crate::routing::commands::unavailable;
-use crate::routing::{AdminReply, RoutedStanza, Forward, LocalLeader};
+use crate::routing::{AdminReply, Forward, LocalLeader, RoutedStanza};
 
 impl LocalLeader for ShardLeader {
     fn shard_and_term(&self) -> (ShardId, Term) {
@@ -73,7 +73,9 @@ impl ShardLeader {
             }
             Err(SubmitError::QueueFull(work)) => self.refuse(match *work {
                 // The error is tied to the client's frame, so that neither or both survive this router's loss.
-                Work::Inbound(arrived) => Work::Inbound(RoutedStanza { guard: arrived.guard.remove_from_lane(), ..arrived }),
+                Work::Inbound(arrived) => {
+                    Work::Inbound(RoutedStanza { guard: arrived.guard.remove_from_lane(), ..arrived })
+                }
                 work => work,
             }),
         }

@@ -15,7 +15,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
 
 use super::process::process;
-use super::queues::{Phase, PushOutcome, NextStep};
+use super::queues::{NextStep, Phase, PushOutcome};
 use super::{ShardLeader, Work, catch_panic, run_inline};
 use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
@@ -88,7 +88,8 @@ impl ShardLeader {
             self.failover.replicate_hibernating_messages(&backlogged.hibernating);
         }
         let over_share = backlogged.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
-        for key in backlogged.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
+        for key in
+            backlogged.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
         {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.count_outbox_overflow();
@@ -153,7 +154,7 @@ impl FrameOwner for ShardLeader {
             // A deduplication key lets the shard replicate the answer. Losing an acknowledged message's error would lose the message (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
             if let Some(dedup_key) = self.router.dedup_key(ingress).filter(|_| is_kept) {
-                Arc::make_mut(&mut answer).postmark = dedup_key;
+                Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
             }
             if must_wait {
                 let guard = AckGuard::of_session(&self, ingress, Trace::NONE);

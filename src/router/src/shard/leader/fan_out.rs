@@ -18,7 +18,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::Phase;
 use super::{ShardLeader, Work};
-use crate::routing::{AckGuard, RoutedStanza, Broadcast, with_duplicate_flag};
+use crate::routing::{AckGuard, Broadcast, RoutedStanza, with_duplicate_flag};
 use crate::shard::state::ShardState;
 
 /// The leadership has ended or is suspended. The next leader gets the broadcast, which some sessions may have already.
@@ -40,7 +40,9 @@ impl ShardLeader {
             return Err(NotLeading);
         }
         let Broadcast { stanza, recipients, guard, term } = broadcast;
-        let Some(sender) = self.stale_sender(stanza, *term) else { return self.deliver_broadcast(stanza, recipients, guard) };
+        let Some(sender) = self.stale_sender(stanza, *term) else {
+            return self.deliver_broadcast(stanza, recipients, guard);
+        };
         // Without capacity for probes the presence is delivered, because it is usually still true.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let should_probe = is_presence && self.router.lanes.has_room_for_probes(recipients.len());
@@ -59,7 +61,12 @@ impl ShardLeader {
         Ok(())
     }
 
-    fn deliver_broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, recipients: &[Jid], guard: &AckGuard) -> Result<(), NotLeading> {
+    fn deliver_broadcast(
+        self: &Arc<Self>,
+        stanza: &Arc<Envelope>,
+        recipients: &[Jid],
+        guard: &AckGuard,
+    ) -> Result<(), NotLeading> {
         let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut queued: SmallVec<[&Jid; 4]> = SmallVec::new();
         for (recipient, targets) in recipients.iter().zip(self.targets(stanza, recipients)) {

@@ -125,7 +125,9 @@ impl ShardLeader {
             // Otherwise the guard is dropped, so that the other router retransmits.
             let guard = if guard.session_frame().is_some() { guard } else { AckGuard::none() };
             // The manager may have it already, if its link was lost.
-            self.router.lanes.push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
+            self.router
+                .lanes
+                .push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
         }
         // Presence may be out of date, so its senders are probed (RFC 6121 §4.3).
         to_probe.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));

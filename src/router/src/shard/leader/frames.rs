@@ -52,8 +52,10 @@ impl ShardLeader {
             }
             Inbound::Ended(reason) => {
                 let reported_by = manager.map(|manager| (manager.clone(), sequence));
-                return self
-                    .submit_after_held(&sender.jid, Work::StreamEnded { session: session.number, epoch, reason, reported_by });
+                return self.submit_after_held(
+                    &sender.jid,
+                    Work::StreamEnded { session: session.number, epoch, reason, reported_by },
+                );
             }
         };
         self.submit_or_refuse(&sender.jid, work);
@@ -68,7 +70,7 @@ pub(super) fn with_dedup_key(router: &RouterCore, mut stanza: Arc<Envelope>, ing
         _ => false,
     };
     if needs_dedup && let Some(dedup_key) = router.dedup_key(ingress) {
-        Arc::make_mut(&mut stanza).postmark = dedup_key;
+        Arc::make_mut(&mut stanza).set_dedup_key(dedup_key);
     }
     stanza
 }

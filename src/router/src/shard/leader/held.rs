@@ -49,7 +49,8 @@ impl HeldStanzas {
 
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
         let mut last_held = self.last_held.lock();
-        if let Some(own) = last_held.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token))) {
+        if let Some(own) = last_held.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
+        {
             own.remove(to);
             if own.is_empty() {
                 last_held.remove(sender);

@@ -99,7 +99,8 @@ impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
         let (shard, recent) = (ShardId(fence.shard), Arc::<DedupTable>::default());
-        let bootstrap_generation = router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
+        let bootstrap_generation =
+            router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
         let state = Arc::new(Replicated { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
         let delivery = Arc::new(Delivery::new(shard, state.term(), recent.clone()));
         let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
@@ -107,7 +108,14 @@ impl ShardLeader {
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
             peers: Peers::new(router.clone(), fence, state.ended.clone(), recent.clone()),
             failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), recent, leader.clone())),
-            lifecycle: Lifecycle { quorum_since, is_transferring, tasks, cancel, events_forwarded, sessions_handed_over },
+            lifecycle: Lifecycle {
+                quorum_since,
+                is_transferring,
+                tasks,
+                cancel,
+                events_forwarded,
+                sessions_handed_over,
+            },
             queues: Queues::default(),
             departures: Default::default(),
             held: Default::default(),
@@ -195,7 +203,8 @@ impl ShardLeader {
     /// Waits until the leadership has ended, and its events and sessions have been forwarded.
     pub async fn wait_until_forwarded(&self) {
         let Lifecycle { events_forwarded, sessions_handed_over, .. } = &self.lifecycle;
-        let _ = tokio::time::timeout(END_TIMEOUT, join(events_forwarded.cancelled(), sessions_handed_over.cancelled())).await;
+        let _ = tokio::time::timeout(END_TIMEOUT, join(events_forwarded.cancelled(), sessions_handed_over.cancelled()))
+            .await;
     }
 
     fn set_phase(self: &Arc<Self>, phase: Phase) {

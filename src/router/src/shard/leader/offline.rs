@@ -72,7 +72,9 @@ impl ShardLeader {
                     let answer = leader.state.ended.run_until_cancelled(leader.router.store.ping()).await;
                     if matches!(answer, Some(Ok(()))) {
                         let deferred = std::mem::take(&mut *leader.offline.until_store_is_back.lock());
-                        return deferred.iter().for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
+                        return deferred
+                            .iter()
+                            .for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
                     }
                 }
             });
@@ -84,7 +86,8 @@ impl ShardLeader {
     pub fn defer_flush_while_detached(&self, account: &BareJid) -> bool {
         let are_detached = || {
             self.state.read(|state| {
-                let mut recipients = state.records(account).filter(|record| record.session.accepts_messages()).peekable();
+                let mut recipients =
+                    state.records(account).filter(|record| record.session.accepts_messages()).peekable();
                 recipients.peek().is_some() && recipients.all(|record| record.detached().is_some())
             })
         };

@@ -7,29 +7,30 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::archive_ids::ArchiveIds;
-use vesta_engine::hooks::Activity;
-use vesta_engine::message_store::{StoredId, DedupHash};
-use vesta_engine::ports::{ClockPorts, OfflinePorts, RoutingPorts, SessionPorts, Sessions, StorePorts, OutcomeUnknown};
 use vesta_engine::dedup::{DedupTable, window_start};
+use vesta_engine::hooks::Activity;
+use vesta_engine::message_store::{DedupHash, StoredId};
+use vesta_engine::ports::{ClockPorts, OfflinePorts, OutcomeUnknown, RoutingPorts, SessionPorts, Sessions, StorePorts};
 use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
-use vesta_engine::{DeliveryClass, DomainKind, WriteContinuation, Session, SessionChange, SessionKey, Timestamp};
+use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
-use vesta_xmpp::{BareJid, Element, Envelope, Jid, DedupKey, StreamError};
+use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Jid, StreamError};
 
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 use crate::clock;
-use crate::routing::{AckGuard, RoutedStanza, MessageId};
+use crate::routing::{AckGuard, MessageId, RoutedStanza};
 use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, split_into_chunks};
 
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
     pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, part, .. }: IngressId) -> DedupHash {
         // Session numbers restart with each cluster bootstrap. A peer's ids do not.
-        let bootstrap_generation = if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
+        let bootstrap_generation =
+            if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
         DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, part)
     }
 }
@@ -319,14 +320,16 @@ impl OfflinePorts for ShardPorts<'_> {
     }
 
     async fn have_taken(&self, sessions: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
-        let received = tokio::time::timeout(RECEIPT_TIMEOUT, self.leader.delivery.confirm_all_received(sessions, recipients));
+        let received =
+            tokio::time::timeout(RECEIPT_TIMEOUT, self.leader.delivery.confirm_all_received(sessions, recipients));
         let received = self.leader.state.ended.run_until_cancelled(received).await;
         // Managers that know a newer leader have refused the stanzas.
         matches!(received, Some(Ok(true))) && self.leader.state.group.is_leader_now()
     }
 
     fn flush_offline_later(&self, account: &BareJid, recipients: Vec<Vec<SessionKey>>) {
-        let (leader, account, sessions_before) = (self.leader.clone(), account.clone(), self.receiving_sessions(account));
+        let (leader, account, sessions_before) =
+            (self.leader.clone(), account.clone(), self.receiving_sessions(account));
         self.leader.spawn(async move {
             while leader.state.ended.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
                 if leader.defer_flush_while_detached(&account) {

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use vesta_engine::dedup::KeyHash;
 use vesta_engine::engine::Undelivered;
 use vesta_engine::extension::EventKind;
 use vesta_engine::login::Generation;
-use vesta_engine::ports::{RoutingPorts, SessionPorts, OutcomeUnknown};
-use vesta_engine::dedup::KeyHash;
+use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
 use vesta_telemetry::{Span, Value};
 use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
@@ -104,7 +104,9 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
             match reported_by.is_some().then_some(ExpiryAction::End).or_else(|| leader.failover.expiry_action(key)) {
                 Some(ExpiryAction::Hibernate)
                     if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
-                Some(ExpiryAction::End | ExpiryAction::Hibernate) => stream_ended(leader, &account.jid, key, reason, reported_by).await,
+                Some(ExpiryAction::End | ExpiryAction::Hibernate) => {
+                    stream_ended(leader, &account.jid, key, reason, reported_by).await
+                }
                 Some(ExpiryAction::Detach) => leader.failover.detach(&account.jid, key).await,
                 None => {}
             }
@@ -198,7 +200,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, arriv
         leader.router.metrics.count_duplicate();
         // The first copy's guard may be lost by now.
         match stanza.unstored_dedup_key() {
-            Some(postmark) => ports.await_unlogged(&account.jid, postmark),
+            Some(key) => ports.await_unlogged(&account.jid, key),
             None => {
                 ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last(it.key.number, &guard))
             }

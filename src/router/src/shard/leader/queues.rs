@@ -130,13 +130,20 @@ impl Queues {
 
     /// The next event for the account's runner. With `None` the runner is done, and the caches stay if they are in use
     /// or `keep` says so.
-    pub fn next(&self, jid: &BareJid, account: &mut Option<Box<Account>>, keep: impl FnOnce() -> bool) -> Option<NextStep> {
+    pub fn next(
+        &self,
+        jid: &BareJid,
+        account: &mut Option<Box<Account>>,
+        keep: impl FnOnce() -> bool,
+    ) -> Option<NextStep> {
         let mut inner = self.inner.lock();
         let phase = inner.phase;
         let slot = inner.slots.get_mut(jid)?;
         let next = match phase {
             Phase::Active => slot.queued.pop_front().map(NextStep::Process),
-            Phase::Suspended | Phase::SuspendedTooLong | Phase::Ended => slot.take_forwarded(phase).map(NextStep::Forward),
+            Phase::Suspended | Phase::SuspendedTooLong | Phase::Ended => {
+                slot.take_forwarded(phase).map(NextStep::Forward)
+            }
         };
         if next.is_some() {
             return next;
@@ -470,7 +477,10 @@ mod tests {
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Full(_)));
         let Work::Inbound(mut other) = message() else { panic!("a message is inbound") };
         std::sync::Arc::make_mut(&mut other.stanza).from = Jid::parse("nurse@example.org/hall").ok();
-        assert!(matches!(queues.push(&juliet(), Work::Inbound(other)), PushOutcome::Queued), "another sender has a share");
+        assert!(
+            matches!(queues.push(&juliet(), Work::Inbound(other)), PushOutcome::Queued),
+            "another sender has a share"
+        );
         assert!(matches!(queues.push(&juliet(), close(1)), PushOutcome::Queued));
     }
 

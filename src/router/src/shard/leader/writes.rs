@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use vesta_engine::store::Change;
-use vesta_engine::{Account, WriteContinuation, StoreError};
+use vesta_engine::{Account, StoreError, WriteContinuation};
 use vesta_telemetry::Span;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
@@ -93,7 +93,10 @@ impl ShardLeader {
 }
 
 /// Queues completed writes until the leadership ends.
-async fn queue_completed_writes(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>) {
+async fn queue_completed_writes(
+    leader: Arc<ShardLeader>,
+    mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>,
+) {
     while let Some(Some((account, write))) = leader.state.ended.run_until_cancelled(receiver.recv()).await {
         leader.submit_or_refuse(&account, Work::Stored(write));
     }

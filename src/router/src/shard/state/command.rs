@@ -122,7 +122,7 @@ pub struct Redelivery {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unacked {
     pub key: SessionKey,
-    /// The messages, oldest first, encoded by [`stanza_to_bytes`].
+    /// The messages, oldest first, encoded by `stanza_to_bytes`.
     pub messages: Vec<Bytes>,
 }
 
@@ -130,6 +130,6 @@ pub struct Unacked {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
     pub key: SessionKey,
-    /// Its announcement and unacked stanzas, as [`ToRouter::to_bytes`] writes them.
+    /// Its announcement and unacked stanzas, as [`vesta_wire::attach::ToRouter::to_bytes`] writes them.
     pub frames: Vec<Bytes>,
 }

@@ -56,7 +56,8 @@ pub struct Resumption {
     pub received_before: u64,
     /// The last frame to the client before stanza counting starts.
     pub sent_before: u64,
-    /// Set while it is detached. Only for display: each leader times the expiry with its own monotonic clock.
+    /// When the session was detached, by the wall clock. `None` while it is attached. The hibernation timeout counts from this time,
+    /// whereas each leader times the resumption timeout with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
     /// The stored messages that only a leader may hold for the session, oldest first.
     pub pending_entries: Vec<StoredId>,

@@ -73,7 +73,7 @@ impl Replicated {
     /// Proposes a command to the shard and waits until it is applied.
     ///
     /// # Errors
-    /// [`Undecided`] if the outcome is unknown. The command may still be applied.
+    /// [`OutcomeUnknown`] if the outcome is unknown. The command may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         // An ended leadership must not propose, even if this node leads again in a newer term.
         if self.ended.is_cancelled() {
@@ -85,7 +85,7 @@ impl Replicated {
     /// Proposes a command that may share a later log entry ([`Group::propose_deferred`]). Pass the reply to [`Self::outcome`].
     ///
     /// # Errors
-    /// [`Undecided`]: the leadership has ended.
+    /// [`OutcomeUnknown`]: the leadership has ended.
     pub async fn propose_deferred(
         &self,
         command: Command,
@@ -99,7 +99,7 @@ impl Replicated {
     /// Decodes the reply to a proposal.
     ///
     /// # Errors
-    /// [`Undecided`]: the command may still be applied.
+    /// [`OutcomeUnknown`]: the command may still be applied.
     pub fn outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
         let reply = reply.map_err(|error| {
             tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");

@@ -88,7 +88,8 @@ impl Manager {
         for update in leaders {
             let none = Leader { shard: update.shard, term: Term(0), node: None };
             let known = self.leaders.entry(update.shard).or_insert(none);
-            if update.term > known.term || (update.term == known.term && known.node.is_none() && update.node.is_some()) {
+            if update.term > known.term || (update.term == known.term && known.node.is_none() && update.node.is_some())
+            {
                 *known = update;
                 self.announce_where(|id| id.shard == update.shard);
             }

@@ -11,10 +11,10 @@ use vesta_tests::ledger::check::{Archives, check_with};
 use vesta_tests::ledger::history::{Account, History};
 
 use super::bugs::Bug;
-use super::nemesis;
-use super::runs::{RuleViolation, Outcome};
-use super::harness::{MANAGERS, Harness, account, start_routers};
 use super::chat_user::ChatUser;
+use super::harness::{Harness, MANAGERS, account, start_routers};
+use super::nemesis;
+use super::runs::{Outcome, RuleViolation};
 use crate::tests::world::World;
 
 /// The number of active accounts, in pairs of contacts.
@@ -55,7 +55,11 @@ async fn start_cluster(seed: u64, archives: Archives) -> World {
 }
 
 /// Runs the clients' traffic through a seed's faults. Returns the violated invariants and the clients' history.
-async fn run_with_faults(harness: &mut Harness<ChatUser>, seed: u64, archives: Archives) -> (Vec<RuleViolation>, History) {
+async fn run_with_faults(
+    harness: &mut Harness<ChatUser>,
+    seed: u64,
+    archives: Archives,
+) -> (Vec<RuleViolation>, History) {
     harness.add_users(ACTIVE_USERS).await;
     nemesis::run_with_faults(nemesis::ALL_FAULTS, seed, harness, 0..60, |harness| {
         inject_manager_fault(harness);

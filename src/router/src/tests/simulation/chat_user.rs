@@ -7,9 +7,9 @@ use vesta_tests::ledger::line::Line;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, PresenceType, StanzaType, ns};
 
 use super::client::{Client, ClientEvent};
+use super::harness::{SimulatedUser, account, number_of};
 use super::occupants::OccupancyChange;
 use super::rooms;
-use super::harness::{SimulatedUser, account, number_of};
 use super::visits::JoinState;
 
 const ARCHIVE_QUERY: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
@@ -80,7 +80,9 @@ impl SimulatedUser for ChatUser {
             ClientEvent::SessionStarted(unacked) => self.start_session(unacked),
             ClientEvent::Resumed => self.record(Event::Resumed),
             ClientEvent::Received(stanza) => self.handle_stanza(&stanza),
-            ClientEvent::Acked(stanza) => parse_line(&stanza).into_iter().for_each(|line| self.record(Event::Acked(line))),
+            ClientEvent::Acked(stanza) => {
+                parse_line(&stanza).into_iter().for_each(|line| self.record(Event::Acked(line)))
+            }
             ClientEvent::Disconnected => self.record(Event::Disconnected),
         }
     }
@@ -143,7 +145,8 @@ impl ChatUser {
             StanzaType::Presence(PresenceType::Available) => self.available.extend(from),
             // Ignore the response to a probe for a contact that has not been online yet.
             StanzaType::Presence(PresenceType::Unavailable) => {
-                let contact = from.and_then(|from| self.available.take(&from)).filter(|contact| *contact != self.number);
+                let contact =
+                    from.and_then(|from| self.available.take(&from)).filter(|contact| *contact != self.number);
                 contact.into_iter().for_each(|contact| self.record(Event::Unavailable(contact)));
             }
             _ => {}

@@ -12,13 +12,13 @@ use tokio::time::{Instant, sleep};
 use vesta_xmpp::PresenceType;
 use vesta_xmpp::payload::roster::Subscription;
 
-use super::roster_user::RosterUser;
 use super::bugs::Bug;
-use super::rng::Rng;
 use super::client::RESOURCE;
-use super::nemesis;
-use super::runs::{RuleViolation, Outcome};
 use super::harness::{Harness, account, start_routers};
+use super::nemesis;
+use super::rng::Rng;
+use super::roster_user::RosterUser;
+use super::runs::{Outcome, RuleViolation};
 
 const USERS: u32 = 8;
 const PING: &str = "<ping xmlns='urn:xmpp:ping'/>";
@@ -36,7 +36,10 @@ pub(super) async fn run(seed: u64, bug: Option<Bug>) -> Outcome {
     harness.world.store.set_latency(move || sleep(rng.lock().milliseconds(0..150)));
     harness.add_users(USERS).await;
     let mut subscriptions = Subscriptions::default();
-    nemesis::run_with_faults(nemesis::SINGLE_FAULTS, seed, &mut harness, 0..80, |harness| subscriptions.random_user_action(harness)).await;
+    nemesis::run_with_faults(nemesis::SINGLE_FAULTS, seed, &mut harness, 0..80, |harness| {
+        subscriptions.random_user_action(harness)
+    })
+    .await;
     harness.settle().await;
     let mut violations = harness.cluster_violations();
     violations.extend((0..USERS).flat_map(|one| subscriptions.violations_for(one, &harness.users)));
@@ -66,7 +69,8 @@ impl Subscriptions {
             return;
         }
         // A client that is still missing an update avoids actions that would mask its loss.
-        let are_settled = self.is_up_to_date(&harness.users, one, other) && self.is_up_to_date(&harness.users, other, one);
+        let are_settled =
+            self.is_up_to_date(&harness.users, one, other) && self.is_up_to_date(&harness.users, other, one);
         let misses_nothing = || self.violations_for(one, &harness.users).is_empty();
         let choice = harness.rng.below(30);
         let may_leave = choice == 0 && harness.users[one as usize].is_idle() && misses_nothing();
@@ -111,11 +115,15 @@ impl Subscriptions {
     fn violations_for(&self, one: u32, users: &[RosterUser]) -> Vec<RuleViolation> {
         let user = &users[one as usize];
         let mut violations = user.violations.clone();
-        violations.extend(user.unanswered.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))));
+        violations
+            .extend(user.unanswered.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))));
         for other in 0..USERS {
             let (known, expected) = (user.subscription(other), self.subscription(one, other));
             if known != expected {
-                violations.push(RuleViolation::new("RosterTold", format!("{one} has {other} as {known:?}, and not as {expected:?}")));
+                violations.push(RuleViolation::new(
+                    "RosterTold",
+                    format!("{one} has {other} as {known:?}, and not as {expected:?}"),
+                ));
             } else if !self.sees_current_presence(users, one, other) {
                 let (seen, shown) = (user.contact_presence.get(&other), &users[other as usize].presence_id);
                 violations.push(RuleViolation::new(

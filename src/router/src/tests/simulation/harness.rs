@@ -13,13 +13,13 @@ use vesta_tests::ledger::history::Row;
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::bugs::Bug;
-use super::rng::Rng;
+use super::chat_user;
 use super::client::{self, Client, ClientEvent};
 use super::leaders::LeaderChecker;
 use super::managers::Managers;
+use super::rng::Rng;
 use super::runs::RuleViolation;
-use super::chat_user;
-use crate::tests::world::{TEST_FENCE, HOST, EXTRA_ROUTERS, ROUTER_NAMES, World, shard};
+use crate::tests::world::{EXTRA_ROUTERS, HOST, ROUTER_NAMES, TEST_FENCE, World, shard};
 
 /// The number of connection managers that a scenario keeps running.
 pub(super) const MANAGERS: usize = 2;
@@ -91,7 +91,11 @@ impl<P: SimulatedUser> Harness<P> {
         for number in (self.users.len() as u32..).take(count as usize) {
             let account = account(number);
             self.world.create_account(&account).await;
-            self.world.store.set_credentials(TEST_FENCE, &account, &client::credentials()).await.expect("the store works");
+            self.world
+                .store
+                .set_credentials(TEST_FENCE, &account, &client::credentials())
+                .await
+                .expect("the store works");
             self.users.push(P::new(number));
         }
         self.wait_until_acked().await;
@@ -158,9 +162,11 @@ impl<P: SimulatedUser> Harness<P> {
     /// Returns the cluster's own rule violations. Call it after the cluster has settled.
     pub(super) fn cluster_violations(&self) -> Vec<RuleViolation> {
         let mut violations = self.leaders.violations.clone();
-        violations.extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
+        violations
+            .extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
         let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));
-        violations.extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} is taken for away"))));
+        violations
+            .extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} is taken for away"))));
         violations
     }
 

@@ -20,7 +20,8 @@ impl LeaderChecker {
         for shard in (0..SHARDS).map(ShardId) {
             let active = world.active_leaders(shard);
             if active.len() > 1 {
-                self.violations.push(RuleViolation::new("OneLeader", format!("{shard} is led at the same time by {active:?}")));
+                self.violations
+                    .push(RuleViolation::new("OneLeader", format!("{shard} is led at the same time by {active:?}")));
             }
             for (name, term) in active {
                 let first = *self.seen.entry((shard, term)).or_insert(name);

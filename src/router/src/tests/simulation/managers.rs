@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 use tokio::task::JoinSet;
-use vesta_connection_manager::{Config, ConnectionManager, Handle, DrainTiming, Metrics};
+use vesta_connection_manager::{Config, ConnectionManager, DrainTiming, Handle, Metrics};
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 
-use crate::tests::world::{HOST, ROUTER_NAMES, Network};
+use crate::tests::world::{HOST, Network, ROUTER_NAMES};
 
 /// An interval that is longer than any run.
 const NEVER: Duration = Duration::from_secs(86_400);

@@ -27,24 +27,24 @@
 //! run of every seed, and the seeds that find the planted bugs must be searched for again.
 
 mod accounts;
-mod roster_user;
 mod bugs;
-mod rng;
+mod chat_user;
 mod client;
 mod contacts;
 pub(super) mod epochs;
+mod harness;
 mod leaders;
 mod managers;
 pub(super) mod members;
+mod message_order;
 mod nemesis;
 mod occupants;
-mod message_order;
-mod phones;
-mod rooms;
-mod runs;
-mod harness;
 mod os_random;
-mod chat_user;
+mod phones;
+mod rng;
+mod rooms;
+mod roster_user;
+mod runs;
 mod visits;
 
 use std::ops::Range;
@@ -144,7 +144,13 @@ fn assert_invariants(scenario: &str) {
         print!("{}", run.output);
         println!("seed {seed}: {}", format_hours(run.elapsed));
         elapsed += run.elapsed;
-        assert!(run.violated_rules.is_empty(), "seed {seed} breaks {:?} after {}: {}", run.violated_rules, format_hours(elapsed), run.output);
+        assert!(
+            run.violated_rules.is_empty(),
+            "seed {seed} breaks {:?} after {}: {}",
+            run.violated_rules,
+            format_hours(elapsed),
+            run.output
+        );
         assert!(run.acked >= ACKED_STANZAS_MIN, "seed {seed} has too few acked stanzas");
     }
     println!("{} seeds, {}", seeds.count(), format_hours(elapsed));
@@ -209,7 +215,8 @@ fn planted_bugs_are_found() {
         (Bug::EpochNotChecked, "SessionKept", 4),
         (Bug::VoteNotSynced, "OneLeader", 5),
     ] {
-        let finds = |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|broken| broken == rule);
+        let finds =
+            |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|broken| broken == rule);
         let found = std::iter::once(found_last).chain(SEARCH_SEEDS).find(finds);
         println!("{bug:?} is found by seed {found:?}");
         assert!(found.is_some(), "{bug:?} is not found");

@@ -11,10 +11,10 @@ use tokio::time::{Instant, sleep, timeout};
 use vesta_wire::ShardId;
 
 use super::ACKED_STANZAS_MIN;
+use super::harness::{Harness, SimulatedUser};
 use super::rng::Rng;
-use super::harness::{SimulatedUser, Harness};
 use crate::clock;
-use crate::tests::world::{TEMPORARY_ROUTER, SHARDS, World, decommission, eventually};
+use crate::tests::world::{SHARDS, TEMPORARY_ROUTER, World, decommission, eventually};
 
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,21 +50,44 @@ pub(super) type FaultSets = [&'static [Fault]; 2];
 /// All faults.
 pub(super) const ALL_FAULTS: FaultSets = [
     &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::DoubleFailover, Fault::ReplaceDisk, Fault::TemporaryRouter],
-    &[Fault::Isolate, Fault::OneWayPartition, Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
+    &[
+        Fault::Isolate,
+        Fault::OneWayPartition,
+        Fault::BreakLinks,
+        Fault::StallStore,
+        Fault::DelayStoreReplies,
+        Fault::ClockJump,
+    ],
 ];
 
 /// Faults under which no connected occupant misses a room's message. A room's fan-out waits ten seconds for a shard's leader and then
 /// skips some recipients (`routing/queued`). So no second router is partitioned while one is unavailable, and no router's responses are
 /// withheld for long.
 pub(super) const ROOM_FAULTS: FaultSets = [
-    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::DoubleFailover, Fault::ReplaceDisk, Fault::TemporaryRouter, Fault::Isolate],
+    &[
+        Fault::Crash,
+        Fault::Crash,
+        Fault::Restart,
+        Fault::DoubleFailover,
+        Fault::ReplaceDisk,
+        Fault::TemporaryRouter,
+        Fault::Isolate,
+    ],
     &[Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
 ];
 
 /// Faults under which stanzas other than messages are delivered too. Those are not stored, so they survive the loss of one node, but not
 /// of two.
 pub(super) const SINGLE_FAULTS: FaultSets = [
-    &[Fault::Crash, Fault::Crash, Fault::Restart, Fault::Restart, Fault::TemporaryRouter, Fault::Isolate, Fault::BreakLinks],
+    &[
+        Fault::Crash,
+        Fault::Crash,
+        Fault::Restart,
+        Fault::Restart,
+        Fault::TemporaryRouter,
+        Fault::Isolate,
+        Fault::BreakLinks,
+    ],
     &[Fault::ClockJump],
 ];
 
@@ -208,7 +231,8 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
     let Some(second) = second else { return world.start(first).await.expect("it is a member") };
     // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
-    let third = world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
+    let third =
+        world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
     world.network.partition(second);
     world.crash(third);
     sleep(rng.milliseconds(1..1_000)).await;

@@ -11,9 +11,9 @@ use vesta_modules::{xep0160_offline, xep0313_archive, xep0357_push};
 use vesta_tests::ledger::check::{Archives, check_with};
 use vesta_tests::ledger::history::{Account, Event, History};
 
-use super::runs::{RuleViolation, Outcome};
-use super::harness::{Harness, account, start_routers};
 use super::chat_user::ChatUser;
+use super::harness::{Harness, account, start_routers};
+use super::runs::{Outcome, RuleViolation};
 use crate::tests::world::eventually;
 
 const PHONES: u32 = 8;
@@ -61,10 +61,14 @@ pub(super) async fn run(seed: u64) -> Outcome {
 
     let mut violations = harness.cluster_violations();
     let renewed = harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
-    violations
-        .extend(renewed.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))));
+    violations.extend(
+        renewed.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
+    );
     let seen = harness.users.iter().map(|it| {
-        (it.number, Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), reverse_ids: None })
+        (
+            it.number,
+            Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), reverse_ids: None },
+        )
     });
     let history = History(seen.collect());
     violations.extend(check_with(archives, &history).into_iter().map(RuleViolation::from));

@@ -18,12 +18,12 @@ use vesta_tests::ledger::line::Line;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::bugs::Bug;
+use super::chat_user::ChatUser;
+use super::harness::{Harness, start_routers};
+use super::message_order::out_of_order;
 use super::nemesis;
 use super::occupants::{is_last_message_refused, unexpected_changes};
-use super::message_order::out_of_order;
-use super::runs::{RuleViolation, Outcome};
-use super::harness::{Harness, start_routers};
-use super::chat_user::ChatUser;
+use super::runs::{Outcome, RuleViolation};
 use super::visits::{JoinState, is_present};
 use crate::tests::world::eventually;
 
@@ -165,9 +165,11 @@ fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
                 false => *room < room_number(ROOMS),
             };
             let witnesses = users.iter().filter(|it| !was_disconnected(it)).filter(is_in_room);
-            let misled =
-                witnesses.filter(|it| is_present(&it.occupancy_changes, *room, visitor.number) != (*state == JoinState::Joined));
-            broken.extend(misled.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))));
+            let misled = witnesses
+                .filter(|it| is_present(&it.occupancy_changes, *room, visitor.number) != (*state == JoinState::Joined));
+            broken.extend(
+                misled.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))),
+            );
         }
     }
     broken
@@ -177,7 +179,9 @@ fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
 fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
     let mut violations = harness.cluster_violations();
     violations.extend(visitor_violations(&harness.users));
-    for closed in harness.users[..STABLE_OCCUPANTS].iter().chain(&harness.users[VISITORS]).filter(|it| was_disconnected(it)) {
+    for closed in
+        harness.users[..STABLE_OCCUPANTS].iter().chain(&harness.users[VISITORS]).filter(|it| was_disconnected(it))
+    {
         violations.push(RuleViolation::new("SessionKept", format!("{} was disconnected by a router", closed.number)));
     }
     for room in (0..ROOMS).map(room_number) {
@@ -200,13 +204,15 @@ fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &
     let events = users.iter().flat_map(|it| it.events.iter().cloned());
     let mut violations = check(&History::for_room(room, events, seen, archive));
     let is_visitor = |number: u32| VISITORS.contains(&(number as usize));
-    violations.retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
+    violations
+        .retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
     let mut broken: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
     broken.extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
     if has_left(occupant) || is_visitor(occupant.number) {
         return broken;
     }
-    let allowed: Vec<u32> = users.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
+    let allowed: Vec<u32> =
+        users.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
     let moved = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
     broken.extend(moved.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
     if is_last_message_refused(&occupant.events, room) {

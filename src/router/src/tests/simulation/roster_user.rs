@@ -7,8 +7,8 @@ use vesta_xmpp::payload::roster::{Roster, Subscription};
 use vesta_xmpp::{Envelope, IqType, PresenceType, StanzaType};
 
 use super::client::{Client, ClientEvent};
-use super::runs::RuleViolation;
 use super::harness::{SimulatedUser, account, number_of};
+use super::runs::RuleViolation;
 
 /// A simulated client with its view of roster and presence. Contacts are identified by number.
 #[derive(Debug)]
@@ -112,16 +112,21 @@ impl RosterUser {
         match (stanza.kind, from) {
             (StanzaType::Presence(PresenceType::Available), Some(from)) => drop(self.contact_presence.insert(from, id)),
             (StanzaType::Presence(PresenceType::Unavailable), Some(from)) => drop(self.contact_presence.remove(&from)),
-            (StanzaType::Presence(PresenceType::Subscribe), Some(from)) => self.send_subscription(from, PresenceType::Subscribed),
+            (StanzaType::Presence(PresenceType::Subscribe), Some(from)) => {
+                self.send_subscription(from, PresenceType::Subscribed)
+            }
             (StanzaType::Iq(IqType::Set), None) => self.update_roster(stanza),
             (StanzaType::Iq(IqType::Get), _) => {
                 if let Some(id) = self.received_requests.replace(id) {
-                    self.violations.push(RuleViolation::new("NothingDoubled", format!("{} was asked {id} twice", self.number)));
+                    self.violations
+                        .push(RuleViolation::new("NothingDoubled", format!("{} was asked {id} twice", self.number)));
                 }
                 self.client.send(Envelope { from: None, ..stanza.result(None) });
             }
             (StanzaType::Iq(kind), _) if self.unanswered.remove(&id) => match (kind, from) {
-                (IqType::Error, None) => self.violations.push(RuleViolation::new("AllAnswered", format!("{id} has failed"))),
+                (IqType::Error, None) => {
+                    self.violations.push(RuleViolation::new("AllAnswered", format!("{id} has failed")))
+                }
                 _ => self.update_roster(stanza),
             },
             _ => {}

@@ -56,7 +56,13 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// Builds the outcome of a run that began at `start` and observed `seen`. Prints the violations.
-    pub(super) fn new(seed: u64, start: Instant, violations: Vec<RuleViolation>, acked: usize, seen: &impl Debug) -> Self {
+    pub(super) fn new(
+        seed: u64,
+        start: Instant,
+        violations: Vec<RuleViolation>,
+        acked: usize,
+        seen: &impl Debug,
+    ) -> Self {
         violations.iter().for_each(|RuleViolation { rule, details }| println!("seed {seed} breaks {rule}: {details}"));
         let mut hasher = DefaultHasher::new();
         (format!("{seen:?}"), start.elapsed()).hash(&mut hasher);

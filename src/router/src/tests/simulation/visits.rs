@@ -24,8 +24,12 @@ impl JoinState {
     pub(super) fn apply(&mut self, stanza: &Envelope, is_own: bool) {
         use PresenceType::{Available, Error, Unavailable};
         *self = match (&*self, stanza.kind) {
-            (JoinState::Joining(id), StanzaType::Presence(Available)) if stanza.id.as_deref() == Some(id) => JoinState::AwaitingSubject,
-            (JoinState::AwaitingSubject, StanzaType::Message(_)) if stanza.flags.has(Flags::SUBJECT) => JoinState::Joined,
+            (JoinState::Joining(id), StanzaType::Presence(Available)) if stanza.id.as_deref() == Some(id) => {
+                JoinState::AwaitingSubject
+            }
+            (JoinState::AwaitingSubject, StanzaType::Message(_)) if stanza.flags.has(Flags::SUBJECT) => {
+                JoinState::Joined
+            }
             (JoinState::Leaving, StanzaType::Presence(Unavailable)) if is_own => JoinState::Outside,
             (JoinState::Joining(_) | JoinState::Leaving, StanzaType::Presence(Error)) => JoinState::Refused,
             _ => return,

@@ -81,7 +81,8 @@ async fn connect(target: Target) -> RedisResult<Connection> {
             Some(master) => {
                 attempts.push(connect_through_sentinel(seed, RedisConnectionInfo::default(), master).boxed());
                 if seed.redis_settings().password().is_some() {
-                    attempts.push(connect_through_sentinel(seed, seed.redis_settings().clone().set_db(0), master).boxed());
+                    attempts
+                        .push(connect_through_sentinel(seed, seed.redis_settings().clone().set_db(0), master).boxed());
                 }
             }
             None => attempts.push(connect_directly(seed, &target.seeds).boxed()),
@@ -121,7 +122,11 @@ async fn connect_directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> Redi
     }
 }
 
-async fn connect_through_sentinel(seed: &ConnectionInfo, login: RedisConnectionInfo, master: &str) -> RedisResult<Connection> {
+async fn connect_through_sentinel(
+    seed: &ConnectionInfo,
+    login: RedisConnectionInfo,
+    master: &str,
+) -> RedisResult<Connection> {
     let mut node = SentinelNodeConnectionInfo::default()
         .set_redis_connection_info(seed.redis_settings().clone())
         .set_tcp_settings(tcp_settings());

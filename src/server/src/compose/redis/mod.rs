@@ -22,7 +22,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
 use redis::{AsyncCommands, RedisError};
-use vesta_connection_manager::reputation::{Failures, ClusterReport, ReputationStore, Unavailable};
+use vesta_connection_manager::reputation::{ClusterReport, Failures, ReputationStore, Unavailable};
 use vesta_xmpp::BareJid;
 
 use self::connection::{Connection, Connector};
@@ -156,7 +156,8 @@ impl ReputationStore for RedisReputation {
     }
 
     async fn exchange(&self, local_counts: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
-        let report: String = local_counts.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
+        let report: String =
+            local_counts.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
         let call = self.connector.run(|mut redis| async move {
             let mut exchange = eval(EXCHANGE_SCRIPT, &[redis.key(CONNECTIONS_KEY), redis.key(BANS_KEY)]);
             exchange.arg(&self.name).arg(milliseconds(REPORT_TTL)).arg(report).query_async(&mut redis).await
@@ -171,7 +172,7 @@ impl ReputationStore for RedisReputation {
         let call = self.connector.run(|mut redis| async move {
             eval(BAN_SCRIPT, &[redis.key(BANS_KEY)])
                 .arg(address.to_string())
-                .arg(milliseconds(lasts))
+                .arg(milliseconds(duration))
                 .query_async(&mut redis)
                 .await
         });

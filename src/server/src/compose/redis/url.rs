@@ -18,7 +18,8 @@ pub(super) struct Target {
 /// Parses the Redis URL. The error never contains the URL, which may hold a password.
 pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
     let Some((scheme, rest)) = credentials.url.split_once("://") else {
-        return parse_server(&credentials.url, credentials).map(|seed| Target { seeds: vec![seed], sentinel_master: None });
+        return parse_server(&credentials.url, credentials)
+            .map(|seed| Target { seeds: vec![seed], sentinel_master: None });
     };
     let (scheme, is_sentinel) = match scheme.split_once(['+', '-']) {
         Some((scheme, "sentinel")) => (scheme, true),

@@ -384,7 +384,10 @@ async fn cluster_calls_arrive() {
         assert_eq!(dialer.admit(address, request).await.expect("a reply"), expected);
     }
     let leader = |shard| Leader { shard: ShardId(shard), term: Term(2), node: Some(NodeId(1)) };
-    assert_eq!(dialer.exchange_leaders(address, vec![leader(1), leader(2)]).await.expect("a reply"), [leader(2), leader(1)]);
+    assert_eq!(
+        dialer.exchange_leaders(address, vec![leader(1), leader(2)]).await.expect("a reply"),
+        [leader(2), leader(1)]
+    );
     assert_eq!(dialer.change_shard(address, shard_change()).await.expect("a reply"), Ok(Outcome::Done));
     let size = ClusterCommand::Resize { size: Some(3) };
     assert_eq!(ClusterDialer::run_cluster_command(&dialer, address, size).await.expect("a reply"), Ok(Outcome::Done));

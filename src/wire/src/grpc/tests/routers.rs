@@ -23,10 +23,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new() -> Self {
-        Self {
-            directory: TempDir::new().expect("a directory"),
-            ca: create_ca(test_validity()).expect("an authority"),
-        }
+        Self { directory: TempDir::new().expect("a directory"), ca: create_ca(test_validity()).expect("an authority") }
     }
 
     /// The mutual TLS credentials of a node of this cluster.
@@ -87,8 +84,11 @@ impl TestRouter {
         let address = listener.local_addr().expect("an address").to_string();
         let (attach, attached) = mpsc::unbounded_channel();
         let (forward, forwarded) = mpsc::unbounded_channel();
-        let services =
-            Services { attach: Some(Arc::new(LinkCollector(attach))), forward: Some(Arc::new(LinkCollector(forward))), ..services };
+        let services = Services {
+            attach: Some(Arc::new(LinkCollector(attach))),
+            forward: Some(Arc::new(LinkCollector(forward))),
+            ..services
+        };
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         tasks.spawn(serve(listener, security, services, stop.clone()));
         tasks.close();

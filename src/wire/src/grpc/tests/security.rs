@@ -60,7 +60,10 @@ async fn each_role_may_call_its_services_and_no_other() {
 async fn unauthorized_role_gets_a_refusal_with_a_reason() {
     let cluster = Cluster::new();
     let router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), all_services()).await;
-    let error = dialer(cluster.node_security(Role::ConnectionManager, "cm-1")).forward(&router.info).await.expect_err("refused");
+    let error = dialer(cluster.node_security(Role::ConnectionManager, "cm-1"))
+        .forward(&router.info)
+        .await
+        .expect_err("refused");
     assert!(matches!(&error, LinkError::Refused { reason, .. } if reason.contains("connection-manager")), "{error}");
 }
 
@@ -81,8 +84,12 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
 #[tokio::test]
 async fn certificates_from_another_ca_are_rejected_by_both_sides() {
     let (ours, theirs) = (Cluster::new(), Cluster::new());
-    let mut router = TestRouter::start("sr-1", ours.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
-    let error = dialer(theirs.node_security(Role::ConnectionManager, "cm-1")).attach(&router.info).await.expect_err("untrusted");
+    let mut router =
+        TestRouter::start("sr-1", ours.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
+    let error = dialer(theirs.node_security(Role::ConnectionManager, "cm-1"))
+        .attach(&router.info)
+        .await
+        .expect_err("untrusted");
     assert!(matches!(error, LinkError::Refused { .. }), "{error}");
     // A node that trusts the router, but that the router does not trust.
     let files = theirs.write_files(Role::ConnectionManager, "cm-1");
@@ -95,7 +102,8 @@ async fn certificates_from_another_ca_are_rejected_by_both_sides() {
 #[tokio::test]
 async fn plain_text_is_refused_where_tls_is_on() {
     let cluster = Cluster::new();
-    let mut router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
+    let mut router =
+        TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
     dialer(Security::PlainText).attach(&router.info).await.expect_err("refused");
     let mut stream = TcpStream::connect(&*router.info.address).await.expect("a connection");
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("written");

@@ -2,7 +2,7 @@
 
 use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send};
 use crate::management::{Command, Failed, Notice};
-use crate::negotiation::header::{sasl_element, sasl2_element, random_token};
+use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, choose};
 use crate::sasl::fast::{self, HashedToken, Token};
 use crate::sasl::login::{UserAgent, upgrade_name};
@@ -109,7 +109,8 @@ impl Initiating {
             let auth = Element::new(ns::SASL, "auth").with("mechanism", mechanism).with_text(encode_base64(&response));
             return Ok((State::Exchange(login), vec![send(auth)]));
         };
-        let offered = mechanism_names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
+        let offered =
+            mechanism_names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
         let is_usable = |it: &HashedToken| {
             self.tls.iter().any(|tls| it.binding(tls).is_some()) && offered.iter().any(|name| name == it.name())
         };

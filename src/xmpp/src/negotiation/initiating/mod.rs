@@ -300,7 +300,9 @@ impl Initiating {
             (State::Bound(jid), Item::Element(features)) if features.is(ns::STREAM, "features") => {
                 Ok((State::Finished, vec![Action::Established { jid, features }]))
             }
-            (State::Resuming { features }, Item::Element(element)) => self.on_resume_response(features, &element, random),
+            (State::Resuming { features }, Item::Element(element)) => {
+                self.on_resume_response(features, &element, random)
+            }
             (State::Binding { id, features }, Item::Stanza(stanza)) if stanza.id.as_deref() == Some(&*id) => {
                 on_bind_response(&stanza, features)
             }

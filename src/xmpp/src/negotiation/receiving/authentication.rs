@@ -1,10 +1,10 @@
 //! The server's side of authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388). The two differ only in their elements, until
 //! the client is authenticated. SASL2's later steps are in `inline`.
 
-use super::inline::{PendingSuccess, InlineRequests};
+use super::inline::{InlineRequests, PendingSuccess};
 use super::policy::Method;
 use super::{Action, Output, Receiving, State, not_authorized, send};
-use crate::negotiation::header::{sasl_element, sasl2_element, random_token};
+use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict, hex};
 use crate::sasl::server::{Context, Exchange, Step, account_jid};
@@ -176,7 +176,8 @@ impl Receiving {
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
             (!authzid.is_empty()).then(|| named_account(host, &String::from_utf8_lossy(authzid))).transpose()?;
-        let mut matching = self.certificate_accounts().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
+        let mut matching =
+            self.certificate_accounts().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
         match (matching.next(), matching.next()) {
             (Some(account), None) => Ok(Attempt::new(account.clone(), Credential::Certificate)),
             _ => Err(SaslCondition::InvalidAuthzid),

@@ -5,7 +5,7 @@ use super::authentication::sasl_data;
 use super::{Action, Output, Receiving, Resumed, State, not_authorized, send};
 use crate::jid::prepare_resource;
 use crate::management::{self, Command, Refusal};
-use crate::negotiation::header::{sasl2_element, random_token};
+use crate::negotiation::header::{random_token, sasl2_element};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_name};
 use crate::sasl::{Hash, SaslCondition, encode_base64};
@@ -156,7 +156,11 @@ impl Receiving {
         self.bind_inline(inline)
     }
 
-    pub(super) fn on_inline_resume_result(&mut self, mut inline: Box<PendingSuccess>, outcome: Result<Resumed, Refusal>) -> Vec<Output> {
+    pub(super) fn on_inline_resume_result(
+        &mut self,
+        mut inline: Box<PendingSuccess>,
+        outcome: Result<Resumed, Refusal>,
+    ) -> Vec<Output> {
         let Stage::Resumption { previous } = &inline.stage else { return not_authorized() };
         match outcome {
             // A resumed stream gets no features (XEP-0198 §9.2).

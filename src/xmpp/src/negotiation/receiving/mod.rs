@@ -342,7 +342,9 @@ impl Receiving {
                 self.state = State::Unauthenticated;
                 vec![send_stanza(&answer)]
             }
-            (State::Binding { account, request }, Event::Bound(outcome)) => self.on_bind_result(account, &request, outcome),
+            (State::Binding { account, request }, Event::Bound(outcome)) => {
+                self.on_bind_result(account, &request, outcome)
+            }
             (State::Resuming { account, previous }, Event::Resumed(outcome)) => {
                 self.on_resume_result(account, &previous, outcome)
             }
@@ -375,7 +377,9 @@ impl Receiving {
         Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
             .write(&mut out);
         self.host = Some(host);
-        if let Some(reason) = self.tls.as_ref().and_then(|bindings| self.policy().refusal_reason(&self.channel, bindings)) {
+        if let Some(reason) =
+            self.tls.as_ref().and_then(|bindings| self.policy().refusal_reason(&self.channel, bindings))
+        {
             return vec![
                 send(out),
                 Action::Fail(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)).into(),
@@ -528,7 +532,12 @@ impl Receiving {
     }
 
     /// Answers the bind request. After an error, the client may retry (RFC 6120 §7.7.2).
-    fn on_bind_result(&mut self, account: BareJid, request: &Envelope, outcome: Result<FullJid, StanzaError>) -> Vec<Output> {
+    fn on_bind_result(
+        &mut self,
+        account: BareJid,
+        request: &Envelope,
+        outcome: Result<FullJid, StanzaError>,
+    ) -> Vec<Output> {
         match outcome {
             Ok(jid) => {
                 let answer = request.result(Some(&bind::Bound { jid: jid.clone() }.to_element()));

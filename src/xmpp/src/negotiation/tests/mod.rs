@@ -1,4 +1,4 @@
-//! Tests both sides of stream negotiation. Transcripts drive [`Server`], and [`Pair`] runs a client against a server.
+//! Tests both sides of stream negotiation. Transcripts drive [`Server`], and [`pair`] runs a client against a server.
 //!
 //! Both use the real scanner and act as the driver, on bytes in memory.
 
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::receiving::{Action, Event, Offer, Receiving, Resumed};
-use crate::management::{Refusal, HandledCountTooHigh};
+use crate::management::{HandledCountTooHigh, Refusal};
 use crate::sasl::ChannelBindings;
 use crate::sasl::tests::stub_answer;
 use crate::scan::{Limits, Scanner};

@@ -122,11 +122,18 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
         ("to='im.example.com' version='x'", "unsupported-version"),
     ] {
         let mut server = Server::new(offer());
-        assert_eq!(server.feed_xml(&open_with(attributes)), header("im.example.com") + &stream_error(condition), "{attributes}");
+        assert_eq!(
+            server.feed_xml(&open_with(attributes)),
+            header("im.example.com") + &stream_error(condition),
+            "{attributes}"
+        );
         assert_eq!(server.feed_xml(STARTTLS), "");
     }
     let between_servers = open_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
-    assert_eq!(Server::new(offer()).feed_xml(&between_servers), header("im.example.com") + &stream_error("invalid-namespace"));
+    assert_eq!(
+        Server::new(offer()).feed_xml(&between_servers),
+        header("im.example.com") + &stream_error("invalid-namespace")
+    );
 }
 
 #[test]
@@ -361,7 +368,10 @@ fn sasl_exchange_may_omit_initial_response_and_may_be_aborted() {
     // RFC 6120 §6.4.2, §6.4.4
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
     server.feed_xml(OPEN);
-    assert_eq!(server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>")), format!("<challenge {SASL}></challenge>"));
+    assert_eq!(
+        server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>")),
+        format!("<challenge {SASL}></challenge>")
+    );
     assert_eq!(server.feed_xml(&format!("<abort {SASL}/>")), sasl_failure("aborted"));
     server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>"));
     let message = encode_base64(b"\0juliet\0r0m30myr0m30");
@@ -422,7 +432,10 @@ fn registration_is_served_where_it_is_offered() {
 #[test]
 fn the_driver_ends_a_stream_with_an_error_in_any_phase() {
     let shutdown = || Event::Failed(StreamCondition::SystemShutdown.into());
-    assert_eq!(Server::new(offer()).handle_event(shutdown()), header("im.example.com") + &stream_error("system-shutdown"));
+    assert_eq!(
+        Server::new(offer()).handle_event(shutdown()),
+        header("im.example.com") + &stream_error("system-shutdown")
+    );
     assert_eq!(authenticated(offer()).handle_event(shutdown()), stream_error("system-shutdown"));
 }
 

@@ -77,7 +77,10 @@ fn check_3_references_to_illegal_characters_are_refused() {
 #[test]
 fn check_4_only_predefined_entities_are_accepted() {
     for bad in ["&lol;", "&nbsp;", "&LT;", "&a:b;", "&xml;"] {
-        assert_refused(RestrictedXml, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>"), bad.to_owned()]);
+        assert_refused(
+            RestrictedXml,
+            [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>"), bad.to_owned()],
+        );
     }
     for bad in ["&", "& ", "&;", "&#;", "&#x;", "&#X41;", "&#4a;", "&lt", "&1;", "&#-1;", "&#+65;", "&a b;", "&\u{b7};"]
     {
@@ -88,7 +91,10 @@ fn check_4_only_predefined_entities_are_accepted() {
 
 #[test]
 fn check_5_no_end_of_cdata_in_text() {
-    assert_refused(NotWellFormed, ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"]);
+    assert_refused(
+        NotWellFormed,
+        ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"],
+    );
     assert_eq!(items("<message>]] > ]&#93;></message><message><![CDATA[]]]]><![CDATA[>]]></message>").len(), 2);
 }
 
@@ -219,7 +225,10 @@ fn invalid_utf_8_is_refused_in_every_position() {
 
 #[test]
 fn check_14_data_after_stream_end_and_mismatched_end_tags_are_refused() {
-    assert_refused(NotWellFormed, ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"]);
+    assert_refused(
+        NotWellFormed,
+        ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"],
+    );
     assert_refused(NotWellFormed, ["</stream>", "</message>", "</stream:stream x='y'>", "<message></stream:stream>"]);
     assert_refused(NotWellFormed, ["<message></presence>", "<message><a></message></a>", "<message></message x>"]);
     assert_refused(NotWellFormed, ["<message></messag>", "<message></messages>", "<message></message/>"]);

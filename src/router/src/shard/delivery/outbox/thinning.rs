@@ -43,7 +43,7 @@ fn is_groupchat(stanza: &Envelope) -> bool {
 /// Whether a room has archived a message. A room on another server signals that with a `<stanza-id/>` (XEP-0313 §6.1.2).
 fn is_archived(stanza: &Envelope) -> bool {
     const TAG: &[u8] = b"<stanza-id";
-    stanza.logged > 0 || stanza.content.windows(TAG.len()).any(|bytes| bytes == TAG)
+    stanza.stored_id() > 0 || stanza.content.windows(TAG.len()).any(|bytes| bytes == TAG)
 }
 
 /// Classifies stanzas by importance. They must be passed in newest first.

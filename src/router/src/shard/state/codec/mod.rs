@@ -14,8 +14,8 @@ use messages::{
     BindMessage, BoundMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind, CommandMessage,
     DepartedMessage, DetachMessage, EntityMessage, FlagMessage, KeyMessage, KeysMessage, MakeResumableMessage,
     OutcomeKind, OutcomeMessage, ReadsArchiveMessage, RecordMessage, RedeliveriesMessage, RedeliveryMessage,
-    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, numbers_to_ids, full_jid, jid, key,
-    ids_to_numbers,
+    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, full_jid, ids_to_numbers, jid,
+    key, numbers_to_ids,
 };
 
 use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
@@ -127,7 +127,11 @@ impl Command {
             }
             CommandKind::TrackRedeliveries(message) => {
                 let redelivery = |it: RedeliveryMessage| {
-                    Ok(Redelivery { key: key(it.key)?, to_add: numbers_to_ids(it.to_add), to_remove: numbers_to_ids(it.to_remove) })
+                    Ok(Redelivery {
+                        key: key(it.key)?,
+                        to_add: numbers_to_ids(it.to_add),
+                        to_remove: numbers_to_ids(it.to_remove),
+                    })
                 };
                 Ok(Command::TrackRedeliveries {
                     redeliveries: message
@@ -330,7 +334,11 @@ mod tests {
             Command::Detach { key, at: Timestamp(8) },
             Command::SetUnacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
             Command::TrackRedeliveries {
-                redeliveries: vec![Redelivery { key, to_add: vec![StoredId(9)], to_remove: vec![StoredId(6), StoredId(7)] }],
+                redeliveries: vec![Redelivery {
+                    key,
+                    to_add: vec![StoredId(9)],
+                    to_remove: vec![StoredId(6), StoredId(7)],
+                }],
             },
             Command::Resume {
                 login: Bytes::from_static(b"PLAIN"),
@@ -389,7 +397,9 @@ mod tests {
         state.apply(commands().remove(0));
         let key = state.all().next().expect("a session").session.key;
         state.apply(Command::Change { key, change: SessionChange::Presence(Some(available())) });
-        let Command::MakeResumable { resumption, .. } = commands().remove(1) else { panic!("the second command is MakeResumable") };
+        let Command::MakeResumable { resumption, .. } = commands().remove(1) else {
+            panic!("the second command is MakeResumable")
+        };
         state.apply(Command::MakeResumable { key, resumption });
         state.apply(Command::Change { key, change: SessionChange::Slot(FLAG_SLOT, Some(Bytes::new())) });
         state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });

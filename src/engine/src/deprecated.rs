@@ -1,0 +1,256 @@
+//! The former names of released methods, kept as deprecated aliases.
+
+#![allow(clippy::missing_errors_doc)]
+
+use std::hash::Hash;
+use std::sync::Arc;
+
+use vesta_xmpp::{BareJid, Envelope, Jid, Secret};
+
+use crate::data::entity::Outgoing;
+use crate::dedup::{DedupTable, KeyHash};
+use crate::hooks::{Context, Hooks, SessionAvailable};
+use crate::message_store::StoredId;
+use crate::ports::OutcomeUnknown;
+use crate::roster::{Contacts, Roster};
+use crate::store::Credentials;
+use crate::{Account, Engine, Ports, Session, SessionKey, StoreError, Timestamp, WriteContinuation};
+
+impl Account {
+    /// The former name of [`Account::keep_cached`].
+    #[deprecated(note = "renamed to `keep_cached`")]
+    pub fn linger(&mut self) {
+        self.keep_cached()
+    }
+}
+
+impl Contacts<'_> {
+    /// The former name of [`Contacts::contains`].
+    #[deprecated(note = "renamed to `contains`")]
+    pub fn lists(&self, entity: &Jid) -> bool {
+        self.contains(entity)
+    }
+
+    /// The former name of [`Contacts::is_in_any_group`].
+    #[deprecated(note = "renamed to `is_in_any_group`")]
+    pub fn is_in_any(&self, entity: &Jid, names: &[String]) -> bool {
+        self.is_in_any_group(entity, names)
+    }
+}
+
+impl Context<'_> {
+    /// The former name of [`Context::wait_for_fence`].
+    #[deprecated(note = "renamed to `wait_for_fence`")]
+    pub async fn fence_off(&self) -> Result<(), StoreError> {
+        self.wait_for_fence().await
+    }
+
+    /// The former name of [`Context::load_message_store`].
+    #[deprecated(note = "renamed to `load_message_store`")]
+    pub async fn load_log(&mut self) -> Result<(), StoreError> {
+        self.load_message_store().await
+    }
+
+    /// The former name of [`Context::record_archive_read`].
+    #[deprecated(note = "renamed to `record_archive_read`")]
+    pub async fn note_archive_read(&self, session: SessionKey, newest: StoredId) -> Result<(), OutcomeUnknown> {
+        self.record_archive_read(session, newest).await
+    }
+
+    /// The former name of [`Context::send_in_order`].
+    #[deprecated(note = "renamed to `send_in_order`")]
+    pub fn say(&mut self, cause: &Arc<Envelope>, outgoing: Vec<Outgoing>) {
+        self.send_in_order(cause, outgoing)
+    }
+}
+
+impl Credentials {
+    /// The former name of [`Credentials::from_existing_password`].
+    #[deprecated(note = "renamed to `from_existing_password`")]
+    pub fn of_accepted(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
+        Self::from_existing_password(password, salts, iterations)
+    }
+}
+
+impl DedupTable {
+    /// The former name of [`DedupTable::hash_key`].
+    #[deprecated(note = "renamed to `hash_key`")]
+    pub fn name(&self, value: impl Hash) -> KeyHash {
+        self.hash_key(value)
+    }
+
+    /// The former name of [`DedupTable::record_latest`].
+    #[deprecated(note = "renamed to `record_latest`")]
+    pub fn note(&self, name: KeyHash, number: u64) {
+        self.record_latest(name, number)
+    }
+
+    /// The former name of [`DedupTable::rotate`].
+    #[deprecated(note = "renamed to `rotate`")]
+    pub fn turn(&self) {
+        self.rotate()
+    }
+}
+
+impl Engine {
+    /// The former name of [`Engine::accepts_invitations`].
+    #[deprecated(note = "renamed to `accepts_invitations`")]
+    pub fn takes_invitations(&self, domain: &str) -> bool {
+        self.accepts_invitations(domain)
+    }
+
+    /// The former name of [`Engine::write_completed`].
+    #[deprecated(note = "renamed to `write_completed`")]
+    pub async fn logged(
+        &self,
+        account: &mut Account,
+        continuation: WriteContinuation,
+        outcome: Result<(), StoreError>,
+        ports: &dyn Ports,
+    ) {
+        self.write_completed(account, continuation, outcome, ports).await
+    }
+
+    /// The former name of [`Engine::session_ended`].
+    #[deprecated(note = "renamed to `session_ended`")]
+    pub async fn ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
+        self.session_ended(account, session, ports).await
+    }
+}
+
+impl Hooks {
+    /// The former name of [`Hooks::archive_retention`].
+    #[deprecated(note = "renamed to `archive_retention`")]
+    pub fn log_retention(&mut self, milliseconds: u64) {
+        self.archive_retention(milliseconds)
+    }
+}
+
+impl Roster {
+    /// The former name of [`Roster::is_subscriber`].
+    #[deprecated(note = "renamed to `is_subscriber`")]
+    pub fn sees_us(&self, entity: &Jid) -> bool {
+        self.is_subscriber(entity)
+    }
+
+    /// The former name of [`Roster::is_subscribed_to`].
+    #[deprecated(note = "renamed to `is_subscribed_to`")]
+    pub fn we_see(&self, entity: &Jid) -> bool {
+        self.is_subscribed_to(entity)
+    }
+}
+
+impl Session {
+    /// The former name of [`Session::accepts_messages`].
+    #[deprecated(note = "renamed to `accepts_messages`")]
+    pub fn takes_messages(&self) -> bool {
+        self.accepts_messages()
+    }
+}
+
+impl SessionAvailable {
+    /// The former name of [`SessionAvailable::starts_accepting_messages`].
+    #[deprecated(note = "renamed to `starts_accepting_messages`")]
+    pub fn begins_to_take_messages(&self) -> bool {
+        self.starts_accepting_messages()
+    }
+}
+
+impl StoredId {
+    /// The former name of [`StoredId::arrival_time`].
+    #[deprecated(note = "renamed to `arrival_time`")]
+    pub fn at(self) -> Timestamp {
+        self.arrival_time()
+    }
+
+    /// The former name of [`StoredId::add_delay_stamp`].
+    #[deprecated(note = "renamed to `add_delay_stamp`")]
+    pub fn stamp(self, stanza: &mut Envelope, owner: &BareJid, reason: Option<&str>) {
+        self.add_delay_stamp(stanza, owner, reason)
+    }
+}
+
+impl WriteContinuation {
+    /// The former name of [`WriteContinuation::noop`].
+    #[deprecated(note = "renamed to `noop`")]
+    pub fn nothing() -> Self {
+        Self::noop()
+    }
+}
+
+#[cfg(any(test, feature = "testing"))]
+mod testing {
+    use vesta_xmpp::BareJid;
+
+    use crate::hooks::Activity;
+    use crate::message_store::{MessageEntry, StoredId};
+    use crate::testing::{Actor, Bug, MemoryStore};
+    use crate::{Fence, StoreError};
+
+    impl MemoryStore {
+        /// The former name of [`MemoryStore::set_unavailable`].
+        #[deprecated(note = "renamed to `set_unavailable`")]
+        pub fn set_away(&self, is_unavailable: bool) {
+            self.set_unavailable(is_unavailable)
+        }
+
+        /// The former name of [`MemoryStore::take_calls`].
+        #[deprecated(note = "renamed to `take_calls`")]
+        pub fn take_asked(&self) -> Vec<&'static str> {
+            self.take_calls()
+        }
+
+        /// The former name of [`MemoryStore::set_latency`].
+        #[deprecated(note = "renamed to `set_latency`")]
+        pub fn set_distant<F: Future<Output = ()> + Send + 'static>(
+            &self,
+            latency: impl Fn() -> F + Send + Sync + 'static,
+        ) {
+            self.set_latency(latency)
+        }
+
+        /// The former name of [`MemoryStore::plant_bug`].
+        #[deprecated(note = "renamed to `plant_bug`")]
+        pub fn plant(&self, bug: Bug) {
+            self.plant_bug(bug)
+        }
+
+        /// The former name of [`MemoryStore::discard_held_writes`].
+        #[deprecated(note = "renamed to `discard_held_writes`")]
+        pub fn lose(&self, is_lost: impl Fn(Fence) -> bool) {
+            self.discard_held_writes(is_lost)
+        }
+
+        /// The former name of [`MemoryStore::complete_next`].
+        #[deprecated(note = "renamed to `complete_next`")]
+        pub fn tell_next(&self) -> bool {
+            self.complete_next()
+        }
+
+        /// The former name of [`MemoryStore::stored_messages`].
+        #[deprecated(note = "renamed to `stored_messages`")]
+        pub fn log(&self, account: &BareJid) -> Vec<MessageEntry> {
+            self.stored_messages(account)
+        }
+    }
+
+    impl Actor<'_> {
+        /// The former name of [`Actor::set_activity`].
+        #[deprecated(note = "renamed to `set_activity`")]
+        pub fn becomes(&self, activity: Activity) {
+            self.set_activity(activity)
+        }
+
+        /// The former name of [`Actor::loses_connection`].
+        #[deprecated(note = "renamed to `loses_connection`")]
+        pub fn is_lost(&self) {
+            self.loses_connection()
+        }
+
+        /// The former name of [`Actor::resend_stored`].
+        #[deprecated(note = "renamed to `resend_stored`")]
+        pub fn is_repaid(&self, entries: &[StoredId]) -> Result<(), StoreError> {
+            self.resend_stored(entries)
+        }
+    }
+}
