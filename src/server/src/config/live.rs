@@ -112,8 +112,9 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
             _ if ["storage.url", "redis.url"].contains(&path)
                 && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}
             Some(fields) => {
-                for (name, value) in fields {
-                    collect_changed_keys(value, &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
+                let added = new.as_object().into_iter().flat_map(|it| it.keys()).filter(|it| !fields.contains_key(*it));
+                for name in fields.keys().chain(added) {
+                    collect_changed_keys(&old[name], &new[name], format!("{path}.{name}").trim_start_matches('.'), out);
                 }
             }
             None => out.push(path.to_owned()),
@@ -123,4 +124,17 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     let [old, new] = [running, reloaded].map(|settings| serde_json::to_value(settings).unwrap_or_default());
     collect_changed_keys(&old, &new, "", &mut keys);
     keys
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn added_and_removed_table_entries_need_a_restart() {
+        let (without, mut with) = (Settings::default(), Settings::default());
+        with.federation.routes.insert("example".into(), "10.0.0.7:5269".into());
+        assert_eq!(keys_that_need_a_restart(&without, &with), ["federation.routes.example"]);
+        assert_eq!(keys_that_need_a_restart(&with, &without), ["federation.routes.example"]);
+    }
 }
