@@ -1,6 +1,6 @@
 //! Replies to each chat message: `echo_bot ACCOUNT PASSWORD HOST PORT CERTIFICATE`.
 
-use vesta_client::{Client, Config, Security, Trust};
+use vesta_client::{Client, ClientEvent, Config, Security, Trust};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -12,20 +12,16 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_server(host, port.parse()?, Security::StartTls)
         .with_trust(Trust::only_pem(&std::fs::read(certificate)?)?);
 
-    let (client, events) = Client::connect(config).await?;
-    let mut messages = client.new_messages();
+    let (client, mut events) = Client::connect(config).await?;
     client.set_available().await?;
-
-    let answer = async {
-        while let Some(message) = messages.next().await {
-            // Sending fails while the client has no session, so the error must not end the bot.
-            if let Some(body) = &message.body
-                && let Err(error) = client.send(message.answer(body)).await
-            {
-                eprintln!("cannot answer {}: {error}", message.from);
-            }
+    while let Some(event) = events.recv().await {
+        // Sending fails between two sessions, and the bot must outlive that.
+        if let ClientEvent::Message(message) = event
+            && let Some(body) = &message.body
+            && let Err(error) = client.send(message.answer(body)).await
+        {
+            eprintln!("cannot answer {}: {error}", message.from);
         }
-    };
-    tokio::join!(events.discard(), answer);
+    }
     Err("the client has ended".into())
 }

@@ -4,7 +4,7 @@ mod common;
 
 use vesta_client::xmpp::BareJid;
 use vesta_client::xmpp::payload::muc::join::Join;
-use vesta_client::{Client, Event, RoomEvent};
+use vesta_client::{Client, ClientEvent, MucEvent};
 
 #[tokio::main]
 async fn main() -> common::Result<()> {
@@ -12,8 +12,8 @@ async fn main() -> common::Result<()> {
     let mut messages = client.new_messages();
     let room = client.join(&BareJid::parse(&common::argument(1, "ROOM")?)?, "Bot", Join::default()).await?;
     let unlock = async {
-        while let Some(event) = events.next().await {
-            if let Event::Room { event: RoomEvent::Entered { is_new: true, .. }, .. } = event {
+        while let Some(event) = events.recv().await {
+            if let ClientEvent::Room { event: MucEvent::Joined { is_new: true, .. }, .. } = event {
                 room.set_options(&[]).await?;
             }
         }

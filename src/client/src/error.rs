@@ -75,11 +75,44 @@ pub enum Error {
     Malformed(String),
 }
 
+/// The category of an [`Error`]. Later releases may add categories.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// The client's configuration cannot be used.
+    Configuration,
+    /// The server cannot be found or reached.
+    Unreachable,
+    /// The server refused the credentials.
+    Authentication,
+    /// Stream negotiation failed for another reason.
+    Negotiation,
+    /// The server or a peer violated the protocol, or an argument is malformed.
+    Protocol,
+    /// The connection is lost or closed.
+    Disconnected,
+    /// An operation timed out.
+    TimedOut,
+    /// Too many requests are waiting for a response.
+    TooManyRequests,
+    /// A request was answered with an error.
+    Refused,
+}
+
 impl Error {
-    /// The former name of [`Error::is_transient`].
-    #[deprecated(note = "renamed to `is_transient`")]
-    pub fn may_pass(&self) -> bool {
-        self.is_transient()
+    /// The error's category.
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Error::NoEndpoint | Error::Tls(_) => ErrorKind::Configuration,
+            Error::Lookup { .. } | Error::Connect { .. } => ErrorKind::Unreachable,
+            Error::Negotiation(Failure::Authentication(_)) => ErrorKind::Authentication,
+            Error::Negotiation(_) | Error::DataBeforeTls => ErrorKind::Negotiation,
+            Error::Scan(_) | Error::Miscounted(_) | Error::Unacknowledged | Error::Malformed(_) => ErrorKind::Protocol,
+            Error::Stream(_) | Error::Io(_) | Error::Closed | Error::NotConnected => ErrorKind::Disconnected,
+            Error::TimedOut(_) => ErrorKind::TimedOut,
+            Error::TooManyRequests => ErrorKind::TooManyRequests,
+            Error::Refused(_) => ErrorKind::Refused,
+        }
     }
 
     /// Whether the error is transient, so that a retry may succeed. Wrong credentials and replacement by a newer session are permanent.

@@ -4,46 +4,30 @@
 //! A bot that echoes every message, including those sent while it was offline:
 //!
 //! ```no_run
-//! use vesta_client::{Client, Config, Event, stanza};
-//! use vesta_client::xmpp::Envelope;
+//! use vesta_client::{Client, ClientEvent, Config};
 //!
-//! async fn echo(last_seen: Option<String>) -> Result<(), vesta_client::Error> {
+//! #[tokio::main]
+//! async fn main() -> Result<(), vesta_client::Error> {
 //!     let (client, mut events) = Client::connect(Config::new("echo@example.com", "secret")?).await?;
-//!     client.set_presence(None, Some("Say something"), 0).await?;
-//!     let mut missed = client.archive().catch_up(last_seen.as_deref());
-//!     while let Some(archived) = missed.next().await? {
-//!         reply(&client, &archived.message).await?;
-//!     }
-//!     while let Some(event) = events.next().await {
-//!         match event {
-//!             Event::Message(message) => reply(&client, &message).await?,
-//!             // The session could not be resumed: resend the unacknowledged stanzas.
-//!             Event::NewSession { unacknowledged, .. } => {
-//!                 client.set_presence(None, Some("Say something"), 0).await?;
-//!                 for stanza in unacknowledged {
-//!                     client.send(stanza).await?;
-//!                 }
-//!             }
-//!             // The client reconnects and resumes by itself.
-//!             Event::Disconnected(_) | Event::Resumed => {}
-//!             _ => {}
+//!     client.set_available().await?;
+//!     while let Some(event) = events.recv().await {
+//!         if let ClientEvent::Message(message) = event
+//!             && let Some(body) = &message.body
+//!             && let Err(error) = client.send(message.answer(body)).await
+//!         {
+//!             eprintln!("cannot answer {}: {error}", message.from);
 //!         }
 //!     }
 //!     Ok(())
 //! }
-//!
-//! async fn reply(client: &Client, message: &Envelope) -> Result<(), vesta_client::Error> {
-//!     match (&message.from, stanza::body(message)) {
-//!         (Some(from), Some(body)) => client.chat(from.clone(), &body).await,
-//!         _ => Ok(()),
-//!     }
-//! }
 //! ```
+//!
+//! The client reconnects by itself, and restores its presence and its rooms.
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`Client`], [`Events`] | the handle to a session, and its events |
-//! | [`Room`], [`RoomEvent`] | rooms (XEP-0045) |
+//! | [`Client`], [`Events`], [`ClientEvent`] | the handle to a session, and its events |
+//! | [`Room`], [`MucEvent`] | rooms (XEP-0045) |
 //! | [`Archive`], [`History`] | message archives (XEP-0313) |
 //! | [`message`] | chat states, markers, corrections, replies, reactions and retractions |
 //! | [`disco`], [`pubsub`], [`profile`], [`bookmarks`], [`blocking`], [`push`], [`commands`], [`search`], [`account`] | one typed API each |
@@ -62,13 +46,13 @@
 //!
 //! With stream management (XEP-0198), a stanza that [`Client::send`] has accepted has one of three outcomes:
 //!
-//! - The server acknowledges it ([`Event::Acknowledged`]).
-//! - Its session is lost, and it is returned to the application because it may or may not have arrived ([`Event::NewSession`],
-//!   [`Event::Ended`]).
+//! - The server acknowledges it ([`ClientEvent::Acknowledged`]).
+//! - Its session is lost, and it is returned to the application because it may or may not have arrived ([`ClientEvent::NewSession`],
+//!   [`ClientEvent::Ended`]).
 //! - The process ends.
 //!
 //! A lost connection does not end the session. The client reconnects to the same or another endpoint and resumes, without loss, duplicates
-//! or reordering in either direction ([`Event::Resumed`]). Every message carries an origin-id (XEP-0359), which stays the same when the
+//! or reordering in either direction ([`ClientEvent::Resumed`]). Every message carries an origin-id (XEP-0359), which stays the same when the
 //! message is resent.
 //!
 //! # Queues
@@ -93,10 +77,12 @@ pub mod bookmarks;
 pub mod calls;
 mod carbons;
 mod client;
+mod client_event;
 pub mod commands;
 pub mod component;
 mod config;
 mod connection;
+mod deprecated;
 pub mod disco;
 mod discovery;
 mod error;
@@ -105,11 +91,12 @@ pub mod extension;
 #[cfg(feature = "files")]
 pub mod files;
 mod jingle;
-mod login_cache;
 pub mod login;
+mod login_cache;
 mod management;
 pub mod message;
 mod pending;
+mod presence;
 pub mod profile;
 pub mod pubsub;
 pub mod push;
@@ -129,12 +116,14 @@ mod tests;
 pub use archive::{Archive, Archived, History};
 pub use backoff::Backoff;
 pub use client::{Client, SessionInfo};
+pub use client_event::ClientEvent;
 pub use config::{Config, Endpoint, Keepalive, Management, Security, Server, Timeouts, Trust};
-pub use error::Error;
+pub use error::{Error, ErrorKind};
 pub use event::{Event, Events, IqRequest};
 pub use login_cache::LoginCache;
 pub use pending::PENDING_MAX;
-pub use rooms::{Departure, Occupant, Room, RoomEvent};
+pub use presence::Presence;
+pub use rooms::{Departure, LeaveReason, MucEvent, Occupant, Room, RoomEvent};
 pub use stream::{Established, Stream, Transport};
 pub use tls::TlsInfo;
 
@@ -142,3 +131,7 @@ pub use tls::TlsInfo;
 pub use rustls;
 /// The XMPP protocol types.
 pub use vesta_xmpp as xmpp;
+
+/// The former name of [`LoginCache`].
+#[deprecated(note = "renamed to `LoginCache`")]
+pub type Known = LoginCache;

@@ -12,9 +12,11 @@
 //! # Ok(()) }
 //! ```
 
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{SubscriptionSender, Subscription, message_element};
+use crate::extension::{Subscription, SubscriptionSender, message_element};
 use crate::{Client, IqRequest, random, stanza};
 
 const REPLY: &str = "urn:xmpp:reply:0";
@@ -77,9 +79,20 @@ pub struct Message {
     pub retracts: Option<String>,
     /// The URL of an attached file (XEP-0066).
     pub attachment: Option<String>,
+    /// The time at which the message was first sent, if its delivery was delayed (XEP-0203).
+    pub delayed_at: Option<DateTime>,
+    /// Whether a program has sent the message as an [automatic answer](Message::answer).
+    pub is_automatic: bool,
+    /// The whole stanza, for other extensions.
+    pub stanza: Envelope,
 }
 
-fn build_message(kind: MessageType, to: Jid, body: Option<&str>, children: impl IntoIterator<Item = Element>) -> Envelope {
+fn build_message(
+    kind: MessageType,
+    to: Jid,
+    body: Option<&str>,
+    children: impl IntoIterator<Item = Element>,
+) -> Envelope {
     let empty =
         || Envelope { id: Some(random::id().into()), ..Envelope::new(StanzaType::Message(kind)).with_to(to.clone()) };
     let mut message = body.map_or_else(empty, |body| stanza::message(kind, to.clone(), body));
@@ -118,7 +131,12 @@ pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Env
 
 /// Builds a message that clients display as the file at `url`.
 pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope {
-    build_message(kind, to.into(), Some(url), [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))])
+    build_message(
+        kind,
+        to.into(),
+        Some(url),
+        [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))],
+    )
 }
 
 impl Message {
@@ -148,6 +166,9 @@ impl Message {
             replies_to: id_of(REPLY, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
             attachment: element.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
+            delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
+            is_automatic: element.child(AUTOMATIC, "automatic").is_some(),
+            stanza: stanza.clone(),
             from,
             kind,
             id,
@@ -158,7 +179,12 @@ impl Message {
     /// Builds a message to the sender or the room. It includes the `reference` element if this message has an id to refer to.
     fn build_response(&self, body: Option<&str>, reference: Element, extra: Option<Element>) -> Envelope {
         let to = if self.kind == MessageType::Groupchat { self.from.to_bare().into() } else { self.from.clone() };
-        build_message(self.kind, to, body, self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(extra))
+        build_message(
+            self.kind,
+            to,
+            body,
+            self.reference.as_ref().map(|id| reference.with("id", id)).into_iter().chain(extra),
+        )
     }
 
     /// A reply to this message.
@@ -197,7 +223,11 @@ impl Client {
                 Message::parse(stanza).into_iter().for_each(|it| feed.push(it));
             }
         };
-        Subscription::with_echo_flag(self, Some(observe), None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>)
+        Subscription::with_echo_flag(
+            self,
+            Some(observe),
+            None::<fn(IqRequest, &SubscriptionSender<Message>) -> Option<IqRequest>>,
+        )
     }
 
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use

@@ -1,4 +1,4 @@
-//! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`RoomEvent`]s arrive in order with all other
+//! Multi-user chat (XEP-0045). [`Client::join`] returns a handle to a room, and the room's [`MucEvent`]s arrive in order with all other
 //! events.
 //!
 //! The client stays in a room for as long as the session lasts, across reconnections. When the session is lost, the client rejoins with
@@ -6,6 +6,7 @@
 
 mod administration;
 mod catch_up;
+mod event;
 mod tracking;
 
 use vesta_xmpp::payload::data_form::{Form, FormKind};
@@ -20,9 +21,10 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, Sta
 use crate::connection::{Command, JoinRequest};
 use crate::{Archive, Client, Error, stanza};
 
-pub(crate) use tracking::{Rooms, AddressedEvent};
+pub use event::{LeaveReason, MucEvent};
+pub(crate) use tracking::{AddressedEvent, Rooms};
 
-/// An event in a joined room.
+/// An event in a joined room, with unparsed stanzas. This enum cannot grow, so new programs should use [`MucEvent`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum RoomEvent {
     /// The client has joined or rejoined the room.
@@ -92,7 +94,7 @@ pub struct Occupant {
     pub presence: Envelope,
 }
 
-/// The reason that an occupant is no longer in a room.
+/// The reason that an occupant is no longer in a room. This enum cannot grow, so new programs should use [`LeaveReason`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Departure {
     /// The occupant left, or their session ended.
@@ -137,18 +139,10 @@ impl Client {
         let (reply, joined) = tokio::sync::oneshot::channel();
         self.send_command(Command::Join(JoinRequest { address, join, reply })).await?;
         let time_limit = self.timeouts().request;
-        let outcome = tokio::time::timeout(time_limit, joined).await.map_err(|_| Error::TimedOut("joining the room"))?;
+        let outcome =
+            tokio::time::timeout(time_limit, joined).await.map_err(|_| Error::TimedOut("joining the room"))?;
         outcome.map_err(|_| Error::Closed)??;
         Ok(Room { client: self.clone(), jid: room.clone() })
-    }
-
-    /// The former name of [`Client::join`].
-    ///
-    /// # Errors
-    /// As [`Client::join`].
-    #[deprecated(note = "renamed to `join`")]
-    pub async fn enter(&self, room: &BareJid, nick: &str, join: Join) -> Result<Room, Error> {
-        self.join(room, nick, join).await
     }
 }
 
@@ -158,7 +152,7 @@ impl Room {
         &self.jid
     }
 
-    /// Sends a groupchat message. It is echoed as [`RoomEvent::Message`], in the order that all occupants see.
+    /// Sends a groupchat message. It is echoed as [`MucEvent::Message`], in the order that all occupants see.
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -173,24 +167,6 @@ impl Room {
     pub async fn send_private(&self, nick: &str, body: &str) -> Result<(), Error> {
         let to = self.jid.with_resource(nick).map_err(|error| Error::Malformed(error.to_string()))?;
         self.client.send(stanza::chat(to, body)).await
-    }
-
-    /// The former name of [`Room::send`].
-    ///
-    /// # Errors
-    /// As [`Room::send`].
-    #[deprecated(note = "renamed to `send`")]
-    pub async fn say(&self, body: &str) -> Result<(), Error> {
-        self.send(body).await
-    }
-
-    /// The former name of [`Room::send_private`].
-    ///
-    /// # Errors
-    /// As [`Room::send_private`].
-    #[deprecated(note = "renamed to `send_private`")]
-    pub async fn whisper(&self, nick: &str, body: &str) -> Result<(), Error> {
-        self.send_private(nick, body).await
     }
 
     /// Sets the subject.
@@ -271,7 +247,7 @@ impl Room {
         self.client.archive().of(self.jid.clone())
     }
 
-    /// Leaves the room. [`RoomEvent::Left`] confirms the departure.
+    /// Leaves the room. [`MucEvent::Left`] confirms the departure.
     ///
     /// # Errors
     /// As [`Client::send`].

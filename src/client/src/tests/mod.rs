@@ -1,9 +1,10 @@
 //! Transcript tests of the client, against a scripted server on a pipe and against the server-side login of `vesta-xmpp`.
 
 mod archive;
+mod keepalive;
 mod login;
 mod messages;
 mod resumption;
 mod server;
 mod session;
-mod keepalive;
+mod typed_events;

@@ -1,0 +1,39 @@
+//! A received presence, parsed.
+
+use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaType, ns};
+
+use crate::stanza::Show;
+
+/// A received presence (RFC 6121 §4.7).
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Presence {
+    /// The sender; `None` for the client's own account.
+    pub from: Option<Jid>,
+    /// The type.
+    pub kind: PresenceType,
+    /// The sender's availability; `None` if it is simply available or unavailable.
+    pub show: Option<Show>,
+    /// The sender's status text.
+    pub status: Option<String>,
+    /// The resource's priority. It is 0 if the presence has none, or an invalid one.
+    pub priority: i8,
+    /// The whole stanza, for other extensions.
+    pub stanza: Envelope,
+}
+
+impl Presence {
+    pub(crate) fn new(stanza: Envelope) -> Self {
+        let element = stanza.to_element().ok();
+        let text = |name| element.as_ref()?.child(ns::CLIENT, name).map(Element::text);
+        let shows = [Show::Away, Show::Chat, Show::DoNotDisturb, Show::ExtendedAway];
+        Self {
+            from: stanza.from.clone(),
+            kind: if let StanzaType::Presence(kind) = stanza.kind { kind } else { PresenceType::Error },
+            show: text("show").and_then(|name| shows.into_iter().find(|show| show.name() == name.trim())),
+            status: text("status"),
+            priority: text("priority").and_then(|priority| priority.trim().parse().ok()).unwrap_or(0),
+            stanza,
+        }
+    }
+}
