@@ -67,11 +67,11 @@ impl Progress {
     }
 
     /// Calls the callback with a snapshot every second, forever.
-    pub async fn report_periodically(&self, mut report_periodically: impl FnMut(Snapshot)) -> Infallible {
+    pub async fn report_periodically(&self, mut report: impl FnMut(Snapshot)) -> Infallible {
         let mut interval = tokio::time::interval(INTERVAL);
         loop {
             interval.tick().await;
-            report_periodically(self.snapshot());
+            report(self.snapshot());
         }
     }
 }

@@ -97,9 +97,9 @@ impl Network {
     ///
     /// # Panics
     /// The test is not in a sandbox.
-    pub fn add_host_name(&self, add_host_name: &str, host: &Host) {
+    pub fn add_host_name(&self, name: &str, host: &Host) {
         let mut names = File::options().append(true).open("/etc/hosts").expect("a file of the test's own");
-        writeln!(names, "{} {add_host_name}", host.address).expect("it can be written");
+        writeln!(names, "{} {name}", host.address).expect("it can be written");
     }
 
     /// Every host.

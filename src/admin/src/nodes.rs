@@ -126,12 +126,12 @@ impl Nodes {
     }
 
     /// Queues an order for one manager, or for all, to be sent in the answer to its next report. Returns the number of managers.
-    pub(crate) fn queue_order(&self, manager: Option<&str>, queue_order: Order) -> usize {
+    pub(crate) fn queue_order(&self, manager: Option<&str>, order: Order) -> usize {
         let mut state = self.0.lock();
         state.remove_expired();
         let targets = state.reports.iter_mut().filter(|(name, _)| manager.is_none_or(|manager| manager == *name));
         targets.fold(0, |count, (_, (.., pending))| {
-            *pending = Some(queue_order);
+            *pending = Some(order);
             count + 1
         })
     }

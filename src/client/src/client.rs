@@ -238,13 +238,13 @@ impl Client {
         &self.timeouts
     }
 
-    pub(crate) async fn send_command(&self, send_command: Command) -> Result<(), Error> {
+    pub(crate) async fn send_command(&self, command: Command) -> Result<(), Error> {
         if self.commands.is_closed() {
             return Err(Error::Closed);
         }
         if self.session.borrow().is_none() {
             return Err(Error::NotConnected);
         }
-        self.commands.send(Box::new(send_command)).await.map_err(|_| Error::Closed)
+        self.commands.send(Box::new(command)).await.map_err(|_| Error::Closed)
     }
 }

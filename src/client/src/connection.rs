@@ -179,7 +179,7 @@ impl Connection {
     }
 
     /// Reports the reason for ending and the unacknowledged stanzas, unless the application has dropped its events.
-    async fn report_end(mut self, report_end: ConnectionEnd) {
+    async fn report_end(mut self, end: ConnectionEnd) {
         self.commands.close();
         let mut unacknowledged = self.management.take_unacked();
         while let Ok(command) = self.commands.try_recv() {
@@ -187,7 +187,7 @@ impl Connection {
                 unacknowledged.push(stanza);
             }
         }
-        match report_end {
+        match end {
             ConnectionEnd::Lost(reason) => self.undelivered.push_back(Event::Ended { reason, unacknowledged }),
             ConnectionEnd::ClosedByApplication if unacknowledged.is_empty() => {}
             ConnectionEnd::ClosedByApplication => {

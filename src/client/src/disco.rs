@@ -43,13 +43,13 @@ impl State {
         }
     }
 
-    fn update_own_info(&mut self, update_own_info: impl FnOnce(&mut Info)) {
+    fn update_own_info(&mut self, change: impl FnOnce(&mut Info)) {
         let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
         let mut info = self.own.take().map_or_else(
             || Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
             |it| it.0,
         );
-        update_own_info(&mut info);
+        change(&mut info);
         info.features.sort();
         info.features.dedup();
         let hash = verification_hash(&info);

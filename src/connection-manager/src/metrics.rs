@@ -216,9 +216,9 @@ pub struct Metrics {
 
 impl Metrics {
     /// Counts a limit that was hit.
-    pub(crate) fn record_limit(&self, record_limit: LimitLabel) {
-        self.limits.get_or_create(&ByLimit { limit: record_limit }).inc();
-        match record_limit {
+    pub(crate) fn record_limit(&self, limit: LimitLabel) {
+        self.limits.get_or_create(&ByLimit { limit }).inc();
+        match limit {
             LimitLabel::Outgoing => CLIENT_OUTPUT.record_overflow(),
             LimitLabel::Logins => LOGIN.record_overflow(),
             _ => {}

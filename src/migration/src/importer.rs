@@ -250,8 +250,8 @@ impl Importer {
         changes.into_iter().try_for_each(|change| self.add_row(jid, Row::Change(change)))
     }
 
-    pub(crate) fn add_password(&mut self, account: &BareJid, add_password: Secret) -> Result<()> {
-        self.passwords.push((account.clone(), add_password));
+    pub(crate) fn add_password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
+        self.passwords.push((account.clone(), password));
         if self.passwords.len() >= BATCH_PASSWORDS { self.flush() } else { Ok(()) }
     }
 

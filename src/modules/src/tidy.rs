@@ -136,8 +136,8 @@ const DOAP_HEAD: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
     <implements rdf:resource="https://www.rfc-editor.org/info/rfc7622"/>
 "#;
 
-fn status_name(status_name: Status) -> &'static str {
-    match status_name {
+fn status_name(status: Status) -> &'static str {
+    match status {
         Status::Complete => "complete",
         Status::Partial => "partial",
     }

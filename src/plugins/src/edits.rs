@@ -60,11 +60,11 @@ impl EditedText {
     }
 
     /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to its end if `is_end`.
-    pub(crate) fn map_position(&self, map_position: usize, is_end: bool) -> usize {
-        let begun = self.changes.partition_point(|[before, _]| before.start < map_position);
+    pub(crate) fn map_position(&self, position: usize, is_end: bool) -> usize {
+        let begun = self.changes.partition_point(|[before, _]| before.start < position);
         match self.changes[..begun].last() {
-            None => map_position,
-            Some([before, after]) if map_position >= before.end => after.end.saturating_add(map_position - before.end),
+            None => position,
+            Some([before, after]) if position >= before.end => after.end.saturating_add(position - before.end),
             Some([_, after]) if is_end => after.end,
             Some([_, after]) => after.start,
         }

@@ -36,10 +36,10 @@ pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
 
 impl Metrics {
     /// Records one attempt at a `read` statement or a `write` transaction.
-    pub(crate) fn record_operation(&self, record_operation: &'static str, duration: Duration, is_ok: bool) {
-        self.durations.get_or_create(&[("operation", record_operation)]).observe(duration);
+    pub(crate) fn record_operation(&self, operation: &'static str, duration: Duration, is_ok: bool) {
+        self.durations.get_or_create(&[("operation", operation)]).observe(duration);
         if !is_ok {
-            self.errors.get_or_create(&[("operation", record_operation)]).inc();
+            self.errors.get_or_create(&[("operation", operation)]).inc();
         }
     }
 
@@ -48,10 +48,10 @@ impl Metrics {
         self.messages.get_or_create(&[("kind", "offline")]).inc_by(offline as u64);
     }
 
-    pub(crate) fn record_pool<D: sqlx::Database>(&self, record_pool: &sqlx::Pool<D>) {
-        let idle = record_pool.num_idle() as i64;
-        self.record_connections(i64::from(record_pool.size()).saturating_sub(idle).max(0), idle);
-        self.connections_limit.set(record_pool.options().get_max_connections().into());
+    pub(crate) fn record_pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
+        let idle = pool.num_idle() as i64;
+        self.record_connections(i64::from(pool.size()).saturating_sub(idle).max(0), idle);
+        self.connections_limit.set(pool.options().get_max_connections().into());
     }
 
     fn record_connections(&self, used: i64, idle: i64) {

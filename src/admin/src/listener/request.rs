@@ -26,8 +26,8 @@ pub(crate) fn credentials<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'
 }
 
 /// Reads a request's body.
-pub(crate) async fn read_body(read_body: Body) -> crate::error::Result<bytes::Bytes> {
-    axum::body::to_bytes(read_body, 1024 * 1024)
+pub(crate) async fn read_body(body: Body) -> crate::error::Result<bytes::Bytes> {
+    axum::body::to_bytes(body, 1024 * 1024)
         .await
         .map_err(|_| crate::error::invalid("the body is incomplete or larger than 1 MiB"))
 }

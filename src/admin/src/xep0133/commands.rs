@@ -278,7 +278,9 @@ impl Execution<'_> {
                     .collect()
             }
             _ => {
-                return self.schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" }).await;
+                return self
+                    .schedule_stop(if name == "restart" { "cluster.restart" } else { "cluster.shutdown" })
+                    .await;
             }
         };
         for (command, input) in calls {

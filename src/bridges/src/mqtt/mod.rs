@@ -245,7 +245,7 @@ impl Mqtt {
             }
             Packet::Publish(message) => {
                 let mut last = 0;
-                for action in self.to_actions(xmpp, &message) {
+                for action in self.handle_chat_message(xmpp, &message) {
                     last = xmpp.queue(action).await;
                 }
                 session.to_acknowledge.extend(message.id.map(|id| (id, last)));
@@ -255,7 +255,7 @@ impl Mqtt {
         Ok(())
     }
 
-    fn to_actions(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
+    fn handle_chat_message(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
         if message.payload.len() > PAYLOAD_BYTES_MAX {
             xmpp.status.drop_message("an MQTT payload is larger than 64 KiB");
             return Vec::new();

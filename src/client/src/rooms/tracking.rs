@@ -85,12 +85,12 @@ impl Rooms {
     }
 
     /// Converts a presence from a tracked room into an event.
-    pub(crate) fn on_presence(&mut self, on_presence: &Envelope) -> Option<AddressedEvent> {
-        let from = on_presence.from.as_ref()?;
+    pub(crate) fn on_presence(&mut self, presence: &Envelope) -> Option<AddressedEvent> {
+        let from = presence.from.as_ref()?;
         let room = from.to_bare();
         let tracked = self.0.get_mut(&room)?;
-        let element = on_presence.to_element().ok()?;
-        let event = match on_presence.kind {
+        let element = presence.to_element().ok()?;
+        let event = match presence.kind {
             StanzaType::Presence(PresenceType::Error) => {
                 let error = StanzaError::from_element(element.child(ns::CLIENT, "error")?);
                 if matches!(tracked.state, State::Joined | State::CatchingUp(_)) {
@@ -102,7 +102,7 @@ impl Rooms {
                 }
                 RoomEvent::Left(Departure::Refused(error))
             }
-            StanzaType::Presence(PresenceType::Available) => tracked.on_available(on_presence, &User::of(&element)?)?,
+            StanzaType::Presence(PresenceType::Available) => tracked.on_available(presence, &User::of(&element)?)?,
             StanzaType::Presence(PresenceType::Unavailable) => {
                 let user = User::of(&element)?;
                 let nick = from.resource()?.to_owned();
@@ -124,14 +124,14 @@ impl Rooms {
     }
 
     /// Returns the events to report now for a `groupchat` message, or `None` if it is not from a tracked room.
-    pub(crate) fn on_message(&mut self, on_message: &Envelope) -> Option<Vec<AddressedEvent>> {
-        if on_message.kind != StanzaType::Message(MessageType::Groupchat) {
+    pub(crate) fn on_message(&mut self, message: &Envelope) -> Option<Vec<AddressedEvent>> {
+        if message.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }
-        let from = on_message.from.as_ref()?;
+        let from = message.from.as_ref()?;
         let room = from.to_bare();
         let tracked = self.0.get_mut(&room)?;
-        let received = RoomMessage::from_live(on_message, &room)?;
+        let received = RoomMessage::from_live(message, &room)?;
         match &mut tracked.state {
             State::CatchingUp(catch_up) => {
                 catch_up.buffer(received);

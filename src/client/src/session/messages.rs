@@ -10,28 +10,27 @@ use crate::{Error, stanza};
 
 impl Session<'_> {
     /// Reports a message, or the carbon, receipt or archive result that it carries.
-    pub(super) fn on_message(&mut self, on_message: Envelope) -> Result<(), Error> {
-        if let Some(events) = self.connection.rooms.on_message(&on_message) {
+    pub(super) fn on_message(&mut self, message: Envelope) -> Result<(), Error> {
+        if let Some(events) = self.connection.rooms.on_message(&message) {
             self.emit_room_events(events);
             return Ok(());
         }
-        let is_error = on_message.kind == StanzaType::Message(MessageType::Error);
+        let is_error = message.kind == StanzaType::Message(MessageType::Error);
         // A message without a relevant extension element is reported unchanged. So is an error, whose children only echo the sent message.
-        let element =
-            (!is_error && may_have_session_payload(&on_message)).then(|| on_message.to_element().ok()).flatten();
+        let element = (!is_error && may_have_session_payload(&message)).then(|| message.to_element().ok()).flatten();
         let Some(element) = element else {
-            self.emit(Event::Message(on_message));
+            self.emit(Event::Message(message));
             return Ok(());
         };
         if let Some(result) = element.child(ns::ARCHIVE, "result") {
-            self.on_archive_result(&on_message, result);
+            self.on_archive_result(&message, result);
             return Ok(());
         }
         if let Some(copy) = element.children().find(|child| child.namespace() == ns::CARBONS && is_carbon(child)) {
-            self.on_carbon(&on_message, copy);
+            self.on_carbon(&message, copy);
             return Ok(());
         }
-        self.on_ordinary_message(on_message, &element)
+        self.on_ordinary_message(message, &element)
     }
 
     /// Collects an archive result if it matches an outstanding query and comes from that query's recipient.

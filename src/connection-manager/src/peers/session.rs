@@ -268,10 +268,10 @@ impl Session {
         Ok(())
     }
 
-    fn handle_item(&mut self, handle_item: Item) -> Result<(), CloseCause> {
+    fn handle_item(&mut self, item: Item) -> Result<(), CloseCause> {
         // Non-stanza elements count only against the byte rate.
-        self.rate_limit(usize::from(!matches!(handle_item, Item::Element(_))), 0);
-        match handle_item {
+        self.rate_limit(usize::from(!matches!(item, Item::Element(_))), 0);
+        match item {
             Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.negotiated, stanza)?,
             // Drop the stanza without an error reply, because the sender's address may be the malformed part.
             Item::Rejected(rejected) if !self.negotiated.senders.is_empty() => {
@@ -286,10 +286,10 @@ impl Session {
         Ok(())
     }
 
-    fn handle_element(&mut self, handle_element: &Element) -> Result<(), CloseCause> {
+    fn handle_element(&mut self, element: &Element) -> Result<(), CloseCause> {
         let is_authenticated = !self.negotiated.senders.is_empty();
-        match (handle_element.namespace(), handle_element.name()) {
-            (MESSAGE_IDS, "id") => self.receiver.next_id = handle_element.attribute("value").map(str::to_owned),
+        match (element.namespace(), element.name()) {
+            (MESSAGE_IDS, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
             (MESSAGE_IDS, "ids") => self.negotiated.has_ids = true,
             (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_management => {
                 (self.negotiated.awaits_management, self.is_managed) = (false, name == "enabled");
@@ -299,7 +299,7 @@ impl Session {
                 if self.dialbacks.len() < DIALBACKS_MAX && self.negotiated.senders.len() < SENDERS_MAX =>
             {
                 let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
-                let request = Request::read(&self.env, handle_element, &chain)?;
+                let request = Request::read(&self.env, element, &chain)?;
                 if request.is_authentication() && !self.negotiated.is_incoming {
                     return Err(StreamCondition::UnsupportedStanzaType.into());
                 }
@@ -309,8 +309,8 @@ impl Session {
                     self.admitted.as_ref().and_then(AdmittedConnection::share_key),
                 )));
             }
-            _ if self.closes_at.is_some() && handle_element.name() != "a" => {}
-            _ => match Command::read(handle_element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
+            _ if self.closes_at.is_some() && element.name() != "a" => {}
+            _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
                 // Prosody sends `<enable/>` after its first stanzas.
                 Command::Enable { .. } if is_authenticated && !self.is_managed && self.negotiated.is_incoming => {
                     management::write_enabled(&mut self.xml.output, None);

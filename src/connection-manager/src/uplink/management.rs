@@ -93,10 +93,10 @@ impl StreamManagement {
     }
 
     /// Notes that the router accepted more stanzas. Returns the count to send, if the client is owed an ack.
-    pub(super) fn handle_accepted(&mut self, handle_accepted: Sequence, has_unaccepted: bool) -> Option<u32> {
+    pub(super) fn handle_accepted(&mut self, accepted: Sequence, has_unaccepted: bool) -> Option<u32> {
         let owed = self.owes_ack;
         self.owes_ack &= has_unaccepted;
-        owed.then(|| self.counters.handled(handle_accepted.0))
+        owed.then(|| self.counters.handled(accepted.0))
     }
 
     /// Returns the resumption details for the client, if acceptance up to `accepted` has just made the session resumable.

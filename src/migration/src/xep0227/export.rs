@@ -83,9 +83,9 @@ impl Exporter<'_> {
     }
 
     /// Writes a document with one account.
-    pub fn write_account(&self, out: &mut dyn Write, write_account: &BareJid) -> Result<()> {
-        let host = Element::new(NS_PIE, "host").with("jid", write_account.domain());
-        Self::write_document(out, |out| write_enclosed(out, host, NS_PIE, |out| self.write_user(out, write_account)))
+    pub fn write_account(&self, out: &mut dyn Write, account: &BareJid) -> Result<()> {
+        let host = Element::new(NS_PIE, "host").with("jid", account.domain());
+        Self::write_document(out, |out| write_enclosed(out, host, NS_PIE, |out| self.write_user(out, account)))
     }
 
     /// Calls `each` with every account or entity of a domain.

@@ -85,11 +85,11 @@ impl Import<'_> {
         &mut self,
         reader: &mut Reader,
         path: &Path,
-        import_element: &Element,
+        element: &Element,
         host: Option<&BareJid>,
     ) -> Result<()> {
-        let text = |name| import_element.attribute(name).unwrap_or_default();
-        match (import_element.namespace(), import_element.name(), host) {
+        let text = |name| element.attribute(name).unwrap_or_default();
+        match (element.namespace(), element.name(), host) {
             (XINCLUDE, "include", _) => {
                 let target = Path::new(text("href"));
                 let is_inside =
@@ -109,12 +109,12 @@ impl Import<'_> {
                 _ => self.importer.report.skipped("hosts", text("jid"), "not a domain"),
             },
             (_, "user", Some(host)) => match Jid::from_parts(Some(text("name")), host.domain(), None) {
-                Ok(account) => return user::import(self.importer, reader, &account.to_bare(), import_element),
+                Ok(account) => return user::import(self.importer, reader, &account.to_bare(), element),
                 Err(error) => {
                     self.importer.report.skipped("accounts", text("name"), format!("invalid address: {error}"))
                 }
             },
-            (NS_VESTA, "entity", Some(host)) => return self.import_entity(reader, host, import_element),
+            (NS_VESTA, "entity", Some(host)) => return self.import_entity(reader, host, element),
             (_, name, _) => {
                 self.importer.report.skipped("elements", format_args!("<{name}> in {}", path.display()), "unknown here")
             }

@@ -106,10 +106,10 @@ impl PendingUser {
         Ok(())
     }
 
-    fn roster_entry(&mut self, roster_entry: Jid) -> &mut RosterItem {
+    fn roster_entry(&mut self, contact: Jid) -> &mut RosterItem {
         let (name, groups, subscription, pending_in) = Default::default();
         let unlisted = RosterItem {
-            contact: roster_entry.clone(),
+            contact: contact.clone(),
             name,
             groups,
             subscription,
@@ -118,7 +118,7 @@ impl PendingUser {
             approved: false,
             listed: false,
         };
-        self.roster.entry(roster_entry).or_insert(unlisted)
+        self.roster.entry(contact).or_insert(unlisted)
     }
 
     fn add_contact(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {

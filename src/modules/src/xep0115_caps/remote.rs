@@ -35,10 +35,10 @@ pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Ve
 
 fn update_resources<T>(
     context: &mut Context<'_>,
-    update_resources: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T,
+    change: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T,
 ) -> T {
     let mut resources = context.account.take_cached::<Resources>().unwrap_or_default();
-    let result = update_resources(&mut resources.0);
+    let result = change(&mut resources.0);
     if !resources.0.is_empty() {
         context.account.cache(resources);
     }

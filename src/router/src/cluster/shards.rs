@@ -232,11 +232,11 @@ pub(crate) fn set_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_acti
 ///
 /// # Errors
 /// [`AdministrationError::NoLeader`]: this node does not lead the shard.
-pub async fn change_shard(router: &Arc<Router>, change_shard: ShardChange) -> Result<Outcome, AdministrationError> {
+pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<Outcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
     // Sending fails if the caller has stopped waiting, which is harmless.
-    router.spawn(async move { drop(answer.send(try_change(&node, change_shard).await)) });
+    router.spawn(async move { drop(answer.send(try_change(&node, change).await)) });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
 

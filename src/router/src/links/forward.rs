@@ -148,8 +148,8 @@ impl Forwarder {
         voters.iter().copied().find(is_linked).or_else(|| voters.iter().copied().find(|node| *node != own))
     }
 
-    fn handle_event(&mut self, handle_event: Event) {
-        match handle_event {
+    fn handle_event(&mut self, event: Event) {
+        match event {
             Event::Up(node, sender) => {
                 let peer = self.peers.entry(node).or_default();
                 peer.sender = Some(sender);
@@ -176,8 +176,8 @@ impl Forwarder {
         }
     }
 
-    fn handle_reply(&mut self, node: NodeId, handle_reply: FromOwner) {
-        match handle_reply {
+    fn handle_reply(&mut self, node: NodeId, answer: FromOwner) {
+        match answer {
             FromOwner::Done { numbers } => {
                 for number in numbers {
                     if let Some(pending) = self.complete_frame(node, number) {

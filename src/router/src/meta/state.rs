@@ -268,10 +268,10 @@ impl MetaState {
         MetaOutcome::Done
     }
 
-    fn update_placement(&mut self, shard: ShardId, update_placement: impl FnOnce(&mut Placement)) -> MetaOutcome {
+    fn update_placement(&mut self, shard: ShardId, change: impl FnOnce(&mut Placement)) -> MetaOutcome {
         match self.placement.get_mut(shard.0 as usize) {
             Some(placement) => {
-                update_placement(placement);
+                change(placement);
                 MetaOutcome::Done
             }
             None => MetaOutcome::Refused,

@@ -151,7 +151,7 @@ impl Change {
 /// The waiter to notify when changes are durable.
 pub(crate) enum Waiter {
     /// No waiter. The changes become durable with the next write that has one.
-    NoWaiter,
+    None,
     /// openraft's callback for appended entries.
     Flushed(IOFlushed<Types>),
     /// A task that awaits the channel.
@@ -244,7 +244,7 @@ impl Writer {
     /// Writes one batch, and syncs if any of its writes has a waiter.
     fn write(&mut self, writes: &[Write], stop: bool) -> Result<(), fjall::Error> {
         let changes = merge_changes(writes);
-        let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::NoWaiter));
+        let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::None));
         self.mark.batch += 1;
         self.mark.digest ^= self.database.digest_delta(&changes)?;
         let started = tokio::time::Instant::now();
@@ -295,7 +295,7 @@ fn merge_changes(writes: &[Write]) -> Changes<'_> {
 impl Waiter {
     fn succeed(self) {
         match self {
-            Waiter::NoWaiter => {}
+            Waiter::None => {}
             Waiter::Flushed(flushed) => flushed.io_completed(Ok(())),
             // A task that no longer waits has been cancelled with its group.
             Waiter::Task(sender) => drop(sender.send(())),

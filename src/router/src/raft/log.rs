@@ -54,7 +54,7 @@ impl LogStore {
     /// Queues changes without waiting. They become durable with the next synced write.
     async fn write_behind(&self, changes: Vec<Change>) -> Result<(), io::Error> {
         match &self.disk {
-            Some(disk) => disk.write(changes, Waiter::NoWaiter).await,
+            Some(disk) => disk.write(changes, Waiter::None).await,
             None => Ok(()),
         }
     }

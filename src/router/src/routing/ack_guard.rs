@@ -218,12 +218,12 @@ impl AckGuard {
 
     /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
-    pub fn defer_response(&self, session: SessionKey, defer_response: &Arc<Envelope>) -> bool {
+    pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
         let Some(Frame { origin: Origin::Session { ingress, .. }, response: kept, .. }) = self.0.as_deref() else {
             return false;
         };
         let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;
-        is_own && kept.set(defer_response.clone()).is_ok()
+        is_own && kept.set(answer.clone()).is_ok()
     }
 
     /// Marks this clone's work as done.

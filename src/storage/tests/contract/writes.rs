@@ -235,8 +235,8 @@ pub async fn closing_the_store_calls_back_every_pending_write(database: &TestDat
 }
 
 /// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are queued.
-async fn join_in_order<T>(join_in_order: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
-    let mut waiting: Vec<_> = join_in_order.map(|future| (Box::pin(future), None)).collect();
+async fn join_in_order<T>(futures: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
+    let mut waiting: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {
         for (future, outcome) in &mut waiting {
             if outcome.is_none()

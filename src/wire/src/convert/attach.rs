@@ -258,12 +258,9 @@ impl From<Question> for to_router::ask::Question {
     }
 }
 
-fn question_from_proto(
-    account: BareJid,
-    question_from_proto: Option<to_router::ask::Question>,
-) -> Result<Question, Malformed> {
+fn question_from_proto(account: BareJid, question: Option<to_router::ask::Question>) -> Result<Question, Malformed> {
     use to_router::ask;
-    Ok(match question_from_proto.ok_or(Malformed("ask.question"))? {
+    Ok(match question.ok_or(Malformed("ask.question"))? {
         ask::Question::Salt(salt) => Question::Salt { account, hash: hash_from_proto(salt.hash())? },
         ask::Question::Proof(proof) => Question::Proof {
             account,

@@ -128,8 +128,8 @@ impl Codec {
         mask.ok_or_else(protocol_error)
     }
 
-    fn decode_message(&mut self, decode_message: &[u8]) -> Result<(), Violation> {
-        framing::read_message(decode_message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
+    fn decode_message(&mut self, message: &[u8]) -> Result<(), Violation> {
+        framing::read_message(message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
     }
 
     /// Frames the complete parts at the start of `bytes`, and returns their length.

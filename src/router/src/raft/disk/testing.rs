@@ -105,7 +105,7 @@ async fn run_disk(image: DiskImage, mut queue: mpsc::Receiver<WriterCommand>, cr
                 WriterCommand::Stop => stops = true,
             }
         }
-        if !stops && written.iter().all(|write| matches!(write.waiter, Waiter::NoWaiter)) {
+        if !stops && written.iter().all(|write| matches!(write.waiter, Waiter::None)) {
             continue;
         }
         let sync = image.0.lock().sync_latency.unwrap_or(SYNC_LATENCY);

@@ -253,7 +253,7 @@ async fn groups_do_not_see_each_others_entries() {
     let directory = filled_directory().await;
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     for other in [GroupId::META, GroupId(GROUP.0 - 1), GroupId(GROUP.0 + 1), GroupId(u32::MAX)] {
-        disk.group(other).write(vec![Change::append(&entry(0))], Waiter::NoWaiter).await.unwrap();
+        disk.group(other).write(vec![Change::append(&entry(0))], Waiter::None).await.unwrap();
     }
     disk.stop().await;
     assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);

@@ -277,9 +277,9 @@ impl Delivery {
 
     /// Holds a stanza that a manager refused until the session is announced again or ends. Returns `false` if the leadership that sent it
     /// has ended.
-    pub fn on_refused(&self, on_refused: &InFlightStanza) -> bool {
-        self.has_sent(on_refused)
-            && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, on_refused)).is_some()
+    pub fn on_refused(&self, refused: &InFlightStanza) -> bool {
+        self.has_sent(refused)
+            && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.

@@ -47,9 +47,7 @@ impl ShardLeader {
                 });
             }
             Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
-            Inbound::Resumable(resumable) => {
-                Work::MakeResumable { session: key, sequence: sequence, resumable, guard: guard() }
-            }
+            Inbound::Resumable(resumable) => Work::MakeResumable { session: key, sequence, resumable, guard: guard() },
             Inbound::Ended(reason) => {
                 let reported_by = manager.map(|manager| (manager.clone(), sequence));
                 return self.submit_after_held(
