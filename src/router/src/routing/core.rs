@@ -28,8 +28,8 @@ use crate::meta::MetaMachine;
 use crate::metrics::RouterMetrics;
 use crate::raft::Group;
 
-/// Limits concurrent dials to other servers. A connection manager sets up 512 connections at a time, and dials to unreachable servers are
-/// slow.
+/// The limit on concurrent connection attempts to other servers. A connection manager sets up 512 connections at a time, and attempts to
+/// reach a dead server are slow.
 const DIAL_BUDGET: Budget = Budget { capacity: 512, share: 64 };
 pub(crate) const TEMPORARY_AUTH_FAILURE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
@@ -61,7 +61,7 @@ pub struct RouterParts {
 /// A node's cluster and its Raft id in that cluster. `None` while its disk is empty.
 type Membership = Option<(ClusterId, NodeId)>;
 
-/// The part of a [`Router`](crate::Router) that the shards use. It knows their leaders only as `LocalLeader`.
+/// The part of a [`Router`](crate::Router) that the shards use. It reaches the shard leaders only through the `LocalLeader` trait.
 pub struct RouterCore {
     /// The router's configuration.
     pub config: RouterConfig,
@@ -89,7 +89,7 @@ pub struct RouterCore {
     pub(super) leaders: Leaders,
     /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
-    /// Attempts to connect to other servers, by sender.
+    /// Limits the concurrent attempts to connect to other servers, with a share for each sender.
     pub(crate) dials: Pool<String>,
 }
 
@@ -114,7 +114,7 @@ impl RouterCore {
         })
     }
 
-    /// Waits until the disk has been read, then returns [`RouterCore::member`].
+    /// Waits until the stored cluster membership has been read from disk, then returns [`RouterCore::member`].
     pub(crate) async fn stored_member(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
     }

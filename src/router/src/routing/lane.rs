@@ -1,8 +1,8 @@
 //! The ordered queue of one shard's stanzas on their way to its leader (P3).
 //!
-//! All unanswered stanzas are in flight to the same leadership. After a refusal the lane waits for the remaining replies, then retransmits
-//! in the original order. A local stanza that only waits for the stanzas that it has caused does not block the lane, because those stanzas
-//! may need this lane.
+//! All stanzas in flight go to the same leader in the same term. If that leader refuses one, the lane waits for the remaining replies, then
+//! retransmits in the original order. A local stanza that only waits for the stanzas that it has caused does not block the lane, because
+//! those stanzas may need this lane.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,16 +19,16 @@ pub struct Destination {
 
 #[derive(Debug)]
 pub struct Lane<T> {
-    /// Items that an ended local leadership has returned. They are older than all other items.
+    /// Items that this router's leader gave back when its term ended. They are older than all other items.
     returned: VecDeque<T>,
     waiting: VecDeque<T>,
     /// The unanswered items, by frame number. All were sent to `destination`.
     in_flight: BTreeMap<u64, T>,
     destination: Destination,
-    /// Unanswered local items that no longer block later items.
+    /// Items that this router's leader is still processing, but that no longer block later items.
     non_blocking: BTreeMap<u64, T>,
     refused: BTreeMap<u64, T>,
-    /// The routers that have not yet been told that the lane restarts.
+    /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of the retransmission.
     refused_by: SmallVec<[NodeId; 1]>,
 }
 
@@ -55,7 +55,7 @@ impl<T> Lane<T> {
         self.returned.push_back(item);
     }
 
-    /// The next item, unless `to` must wait for answers first.
+    /// The next item to send to `to`. `None` if the queue is empty, or if the items in flight must be answered first.
     pub fn next_for(&self, to: Destination) -> Option<&T> {
         self.returned.front().or(self.waiting.front()).filter(|_| self.in_flight_allows(to))
     }
@@ -107,7 +107,7 @@ impl<T> Lane<T> {
         taken
     }
 
-    /// Whether the next frame to this router must say that the lane restarts.
+    /// Whether the next frame to router `to` must carry the restart flag, because that router has refused an earlier frame.
     pub fn needs_restart_flag(&self, to: NodeId) -> bool {
         self.refused_by.contains(&to)
     }
@@ -291,7 +291,7 @@ mod tests {
             lane.mark_sent(remote(ROUTER_A), number, item);
         }
         lane.mark_refused(2);
-        assert_eq!(lane.take_if(|item| item % 2 == 1), [5], "router A has yet to answer for 1 and 3");
+        assert_eq!(lane.take_if(|item| item % 2 == 1), [5], "items 1 and 3 are still in flight to router A");
         assert_eq!(lane.take_if(|item| *item == 2), [2]);
         lane.push_returned(0);
         lane.mark_refused(3);

@@ -17,7 +17,7 @@ use super::queued::{Forward, QueuedForward};
 use super::{AckGuard, LocalLeader, RoutedStanza};
 use crate::metrics::queues;
 
-/// The limit for all lanes together (P7). Further stanzas are bounced.
+/// The maximum number of pending stanzas in all lanes together (P7). Further stanzas are bounced.
 pub const PENDING_MAX: usize = 65_536;
 /// The number of pending stanzas above which optional work is deferred or dropped.
 const CONGESTION_THRESHOLD: usize = PENDING_MAX / 4;
@@ -33,7 +33,7 @@ pub struct Lanes {
     total: AtomicUsize,
     emptied: Notify,
     local_frames_sent: AtomicU64,
-    /// The shards whose lanes may be able to send again.
+    /// The shards whose lanes the forwarding task must check for stanzas to send.
     ready: Mutex<Vec<ShardId>>,
     /// Deferred presence probes.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
@@ -130,7 +130,7 @@ impl Lanes {
         Ok(())
     }
 
-    /// Queues a stanza that an ended local leadership has returned, ahead of newer stanzas.
+    /// Queues a stanza that this router's leader gave back when its term ended, ahead of newer stanzas.
     pub fn push_returned(&self, shard: ShardId, arrived: RoutedStanza) {
         self.with_lane(shard, |lane| lane.push_returned(QueuedForward::new(Forward::Single(arrived))));
         self.wake_shard(shard);
@@ -282,7 +282,7 @@ mod tests {
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CONGESTION_THRESHOLD {
             let arrived = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, Forward::Single(arrived)).expect("room");
+            lanes.push(shard, Forward::Single(arrived)).expect("the lanes have capacity");
         }
         let jid = |text: &str| Jid::parse(text).expect("a JID");
         let addresses = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));

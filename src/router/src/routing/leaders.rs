@@ -87,7 +87,7 @@ impl RouterCore {
         is_change
     }
 
-    /// Takes sessions from a shard's previous leader.
+    /// Passes the sessions that a shard's previous leader has handed over to this router's leader of that shard.
     ///
     /// # Errors
     /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
@@ -100,7 +100,7 @@ impl RouterCore {
 
 /// The leaders on all routers.
 impl RouterCore {
-    /// Forgets that a router leads any of the shards that `is_forgotten` selects.
+    /// Clears the known leader of each shard that `node` leads and `is_forgotten` selects.
     pub(crate) fn forget_leader_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
         let mut is_update = false;
         for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {

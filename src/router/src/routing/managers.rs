@@ -1,7 +1,7 @@
 //! The router's links to connection managers.
 //!
 //! Stanza processing never waits for a link. If a link is full, a stanza stays in its session's outbox (the session is *lagging*), and
-//! acceptances and control frames stay in the link's send queue. The link's writer sends them when there is capacity.
+//! `Accepted` frames and control frames stay in the link's send queue. The link's writer sends them when there is capacity.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,9 +34,9 @@ pub struct ManagerHandle {
     sender: mpsc::Sender<ToManager>,
     send_queue: Mutex<SendQueue>,
     wake: Notify,
-    /// Whether the reader is processing a batch of frames. Acceptances are sent at the end of the batch.
+    /// Whether the link's reader is processing a batch of frames. `Accepted` frames are sent at the end of the batch.
     in_batch: AtomicBool,
-    /// Cancelled when a limit is exceeded.
+    /// Cancelled when one of the link's queues exceeds its limit, which closes the link.
     overflowed: CancellationToken,
     closed: AtomicBool,
     /// The stanzas that await a receipt. `None` in a single process.
@@ -48,15 +48,15 @@ pub struct ManagerHandle {
 
 #[derive(Debug, Default)]
 struct InFlightQueue {
-    /// The last receipt requested.
+    /// The number of the last receipt that the router has requested.
     last_requested: u64,
-    /// The last receipt received.
+    /// The number of the last receipt that the manager has sent.
     last_acked: u64,
     refused: u64,
     stanzas: VecDeque<(u64, InFlightStanza)>,
 }
 
-/// A stanza that awaits its receipt.
+/// A stanza that was sent to a manager, and whose receipt (the manager's ack) has not arrived.
 #[derive(Debug)]
 pub struct InFlightStanza {
     pub shard: ShardId,
@@ -136,7 +136,7 @@ impl ManagerHandle {
             in_flight.stanzas.drain(..count).collect()
         };
         self.receipt_received.notify_waiters();
-        // Outside the lock, because a completed frame may deliver its answer.
+        // Complete the guards outside the lock, because completing a frame may deliver its response over this link.
         for (number, stanza) in acked {
             match refused.contains(&number) {
                 true => refused_stanzas.push(stanza),
@@ -269,7 +269,7 @@ impl ManagerHandle {
         self.wake.notify_one();
     }
 
-    /// Queues an acceptance of a session's frames up to `sequence`.
+    /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
     pub fn accept(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
         self.send_queue.lock().accepted.insert(session, (epoch, sequence));
         // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
@@ -282,7 +282,7 @@ impl ManagerHandle {
         self.in_batch.store(true, Ordering::SeqCst);
     }
 
-    /// Sends the batch's acceptances.
+    /// Ends a batch, and sends the `Accepted` frames that were queued during it.
     pub fn end_batch(&self) {
         self.in_batch.store(false, Ordering::SeqCst);
         let mut send_queue = self.send_queue.lock();
@@ -431,8 +431,8 @@ impl Managers {
         Some(now.saturating_duration_since(known.since))
     }
 
-    /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached.
-    /// For one that never attached, `grace` counts from `since`.
+    /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached. For a
+    /// manager that never attached, `grace` counts from `since`.
     pub fn is_lost(&self, name: &ManagerName, since: Instant, now: Instant, grace: Duration) -> bool {
         let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
         let all = self.known.lock();
@@ -526,7 +526,7 @@ mod tests {
         assert!(managers.is_lost(&name(1), start, much_later, grace));
         managers.forget_lost(much_later, grace);
         assert!(managers.known.lock().is_empty());
-        assert!(managers.is_lost(&name(1), start, much_later, grace), "also when it is forgotten");
+        assert!(managers.is_lost(&name(1), start, much_later, grace), "a manager stays lost after its entry is removed");
     }
 
     /// A delivery frame with a stored message.
@@ -555,7 +555,7 @@ mod tests {
         }
     }
 
-    /// P7: otherwise only the senders' own limits would bound the unacked deliveries.
+    /// P7: without this limit, only the senders' own windows would bound the number of unacked deliveries.
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
         let (link, _receiver) = handle(IN_FLIGHT_MAX + 1);
@@ -584,6 +584,6 @@ mod tests {
         links.iter().for_each(|link| managers.attach(link.clone(), now));
         assert!(links.iter().all(|link| managers.is_newest(link) && !managers.is_lost(&link.name, now, now, grace)));
         managers.detach(&links[0], now);
-        assert!(managers.is_lost(&name(1), now, now, grace), "the earlier process gets no grace");
+        assert!(managers.is_lost(&name(1), now, now, grace), "a superseded process gets no grace period");
     }
 }

@@ -81,7 +81,7 @@ pub enum Forward {
 }
 
 impl Forward {
-    /// The sender and the recipient account, between which the order is kept.
+    /// The sender and the recipient account. Stanzas with the same pair must stay in order.
     fn sender_and_recipient(&self) -> Option<(Jid, BareJid)> {
         match self {
             Forward::Single(RoutedStanza { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
@@ -126,7 +126,7 @@ impl Forward {
     }
 }
 
-/// Takes the guards of overdue broadcasts, which stay queued while their senders are released.
+/// Takes the ack guards of overdue broadcasts, so that their senders stop waiting. The broadcasts stay queued.
 pub fn take_overdue_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<AckGuard> {
     let late = lane.unsent_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
     let guards = late.filter_map(|it| match &mut it.forward {
@@ -213,7 +213,7 @@ mod tests {
         assert!(matches!(forward, Forward::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
-    /// P7: room messages stay queued for as long as there is space for them, here and at the clients.
+    /// P7: room messages get the longer timeout only while they fit into the lanes and into a client's outbox.
     #[test]
     fn room_messages_stay_queued_longer_than_other_stanzas() {
         let of_room = |kind| {

@@ -63,7 +63,7 @@ impl RouterCore {
             if self.engine().routes().is_local(to.domain()) {
                 by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
             } else {
-                // Outside the shards there is no fan-out: each recipient gets a stanza of its own.
+                // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
                 let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
                 self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
             }
@@ -99,7 +99,7 @@ impl RouterCore {
     /// requeued here if this router leads the sender's session.
     pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_frame() {
-            // A missed broadcast is in its source's archive.
+            // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
             Some(_) if MessageId::of_account_message(&stanza).is_none() => guard.done(),
             Some(ingress) => {
                 self.forward(
@@ -135,7 +135,7 @@ impl RouterCore {
             return guard.done();
         }
         let is_deferred = |answer: Envelope| {
-            // Without an ingress id the stanza is from someone else, such as an entity.
+            // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
             let frame = guard.session_frame().filter(|_| ingress.is_some());
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))

@@ -85,7 +85,7 @@ async fn a_registration_reaches_the_leader_of_the_account() {
     }
 }
 
-/// A router that is only starting must not be taken for one with an empty disk.
+/// A router that is still starting must not be mistaken for one with an empty disk.
 #[tokio::test(start_paused = true)]
 async fn router_does_not_identify_itself_before_reading_its_disk() {
     let world = World::single_router().await;
@@ -104,7 +104,7 @@ async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
     let router = world.router(ROUTER_NAMES[0]);
     eventually("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
     let generation = |router: &Router| {
-        let meta = router.meta().expect("it is in a cluster");
+        let meta = router.meta().expect("the router is in a cluster");
         meta.read(|machine| machine.0.placement(ShardId(0)).expect("a shard").generation)
     };
     let first = generation(&router);
@@ -120,11 +120,11 @@ async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
 async fn peer_with_too_old_protocol_version_is_refused() {
     let world = World::three_routers().await;
     let version = OLDEST_VERSION - 1;
-    let mut manager = world.network.attach("cm-old", ROUTER_NAMES[0]).expect("it can be reached");
+    let mut manager = world.network.attach("cm-old", ROUTER_NAMES[0]).expect("the router is reachable");
     let name = ManagerName { name: "cm-old".into(), incarnation: 1 };
-    manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has room");
+    manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has capacity");
     assert!(eventually("the manager's link ends", manager.receiver.recv()).await.is_none());
-    let mut router = world.network.forward("sr-old", ROUTER_NAMES[0]).expect("it can be reached");
-    router.sender.send(ToOwner::Hello { node: NodeId(9), version }).await.expect("a new link has room");
+    let mut router = world.network.forward("sr-old", ROUTER_NAMES[0]).expect("the router is reachable");
+    router.sender.send(ToOwner::Hello { node: NodeId(9), version }).await.expect("a new link has capacity");
     assert!(eventually("the router's link ends", router.receiver.recv()).await.is_none());
 }

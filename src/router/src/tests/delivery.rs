@@ -134,7 +134,8 @@ async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     it.manager.assert_no_stanzas(receiving).await;
 }
 
-/// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues unprompted.
+/// P1, P2: the leader is killed after some of the offline messages have arrived. The next leader continues the flush without a new stanza
+/// to trigger it.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
     let mut it = Backlog::new().await;
@@ -197,11 +198,11 @@ async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
         .world
         .router(ROUTER_NAMES[1])
         .active_shard_leader(shard(&it.recipient))
-        .expect("it leads the shard")
+        .expect("the router leads the shard")
         .state
         .fence;
     let successor = Fence { term: fence.term + 1, ..fence };
-    it.world.store.log_state(successor, &it.recipient, 1).await.expect("it has a successor");
+    it.world.store.log_state(successor, &it.recipient, 1).await.expect("the store accepts the newer fence");
     it.assert_flush_survives_leader_kill().await;
 }
 

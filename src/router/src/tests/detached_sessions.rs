@@ -167,7 +167,7 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     first.release_receipts();
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(phone.shard).expect("it leads");
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(phone.shard).expect("the router leads the shard");
     assert!(leader.is_flush_deferred(&juliet), "the flush is deferred, not polled");
 
     let (phone, _) = second.resume(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");

@@ -189,7 +189,7 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     for name in &ROUTER_NAMES[1..] {
         world.network.partition(name);
     }
-    eventually("verona learns that it is alone", async {
+    eventually("verona notices that it has no quorum", async {
         while verona.active_shard_leader(shard(&sender)).is_some()
             || verona.active_shard_leader(shard(&recipient)).is_some()
         {
@@ -230,7 +230,7 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
     let set_leading = |account: &BareJid, is_active| {
-        set_active(&verona, &verona.any_shard_leader(shard(account)).expect("it leads"), is_active)
+        set_active(&verona, &verona.any_shard_leader(shard(account)).expect("the router leads the shard"), is_active)
     };
     set_leading(&recipient, false);
     manager.send_xml(sender_session, &chat(&recipient, "1"));
@@ -247,7 +247,8 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     manager.assert_no_stanzas(sender_session).await;
 }
 
-/// No other node can have led in this term, so no session is announced again or missed later, and no stanza is lost.
+/// No other node can have led in this term, so the manager need not announce its sessions again, no session times out, and no stanza is
+/// lost.
 #[tokio::test(start_paused = true)]
 async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     let world = World::single_router().await;
@@ -276,14 +277,13 @@ async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     assert_eq!(manager.times_announced(), 0);
 }
 
-/// F7: a router that can't send, or can neither send nor receive, starts no election that it can't win, and deposes no leader when it
-/// returns.
+/// F7: a router behind a one-way or full partition starts no election that it can't win, and deposes no leader when it returns.
 #[tokio::test(start_paused = true)]
 async fn partitioned_router_causes_no_elections() {
     /// Allows for the rebalancing of leaderships after it returns. Repeated elections would have used about twenty terms by then.
     const EXTRA_TERMS_MAX: u64 = 5;
     let terms = |world: &World| -> Vec<u64> {
-        let term = |shard| world.active_leaders(ShardId(shard)).first().expect("somebody leads").1.0;
+        let term = |shard| world.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
         (0..SHARDS).map(term).collect()
     };
     for is_mute in [true, false] {
@@ -321,7 +321,7 @@ async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     let lost = shard(&recipient);
     let padua = world.router(ROUTER_NAMES[1]);
     padua.set_leader_active(lost, false);
-    padua.any_shard_leader(lost).expect("it leads").suspend();
+    padua.any_shard_leader(lost).expect("the router leads the shard").suspend();
     manager.send_xml(sending, &chat(&recipient, "lost"));
     let answer = manager.next_stanza(sending).await;
     let error = answer.to_element().expect("readable");
@@ -371,7 +371,7 @@ async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
 /// Transfers a shard's leadership to the router `successor`.
 async fn transfer_to(world: &World, shard: ShardId, successor: &str) {
     let leader = Some(world.router(successor).node());
-    eventually("it leads", async {
+    eventually("the successor leads the shard", async {
         while world.leader(shard) != Some(successor) {
             if let Some(router) = world.leader(shard).map(|name| world.router(name))
                 && let Some(led) = router.active_shard_leader(shard)
@@ -506,7 +506,7 @@ async fn permanently_lost_manager_does_not_block_senders() {
     first.send_xml(sender_session, &chat(&recipient, "log-2"));
     first.wait_all_accepted(sender_session).await;
     let (session, _) =
-        first.resume(&recipient, recipient_session.number, Digest([7; 32]), 0).await.expect("it is there");
+        first.resume(&recipient, recipient_session.number, Digest([7; 32]), 0).await.expect("the session is resumable");
     assert_eq!(first.next_ids(session, 2).await, ["log-1", "log-2"]);
     first.assert_no_stanzas(session).await;
 }
@@ -544,7 +544,7 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let router = world.router(ROUTER_NAMES[1]);
-    let led = router.active_shard_leader(shard(&recipient)).expect("it leads");
+    let led = router.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
     let voters = led.state.group.membership().members;
     let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node());
     // The manager sends no receipt, so the transfer has to wait.

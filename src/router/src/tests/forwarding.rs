@@ -50,7 +50,7 @@ impl FakeRouter {
     async fn send_reordered_presence(&self, world: &World, recipient: &FullJid) {
         let at = shard(&self.recipient);
         let room = |number: u32| BareJid::parse(&format!("coven{number}@rooms.example.com")).expect("a JID");
-        let room = (0..).map(room).find(|room| shard(room) != at).expect("one of them");
+        let room = (0..).map(room).find(|room| shard(room) != at).expect("a room in another shard");
         let occupant = room.with_resource("firstwitch").expect("a nick");
         let Term(known) = world.router(ROUTER_NAMES[0]).leader(shard(&room)).term;
         for (number, id, term) in [(1, "new", known + 1), (2, "old", known)] {
@@ -107,7 +107,7 @@ async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
     manager.assert_no_stanzas(receiving).await;
 }
 
-/// P2: the link broke before the answer came.
+/// P2: the first link breaks before the sending router gets its ack, so that router retransmits over a new link.
 #[tokio::test(start_paused = true)]
 async fn stanza_retransmitted_over_another_link_is_deduplicated() {
     let world = World::single_router().await;
@@ -123,17 +123,17 @@ async fn stanza_retransmitted_over_another_link_is_deduplicated() {
     manager.assert_no_stanzas(receiving).await;
 }
 
-/// P1: the router that holds the client's frame must report the account's overload. An error sent from the owner could be lost with the
-/// owner, after the client was told that the message was handled.
+/// P1: the router that holds the client's frame must report the account's overload. An error sent by the recipient's leader could be lost
+/// with that leader, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
 async fn full_account_queue_is_reported_to_the_forwarding_router() {
     let world = World::single_router().await;
     let recipient = world.account_at(ROUTER_NAMES[0]).await;
     let mut sender = FakeRouter::connect(&world, &recipient).await;
-    world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&recipient)).expect("it leads").suspend();
+    world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&recipient)).expect("the router leads the shard").suspend();
     let too_many = QUEUED_MAX as u64 + 1;
     for number in 1..=too_many {
-        sender.send(number, "patience", false).await;
+        sender.send(number, "delayed", false).await;
     }
     let answer = eventually("an answer", sender.link.receiver.recv()).await;
     assert!(matches!(answer, Some(FromOwner::Failed { number, .. }) if number == too_many), "{answer:?}");
@@ -167,7 +167,7 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     for number in 0..=PENDING_MAX / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
         let arrived = RoutedStanza { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
-        verona.lanes.push(other_shard, Forward::Single(arrived)).expect("room");
+        verona.lanes.push(other_shard, Forward::Single(arrived)).expect("the lanes have capacity");
         verona.lanes.defer_probe(user(number), recipient.clone().into());
     }
     sender.send_reordered_presence(&world, manager.jid(receiving)).await;
@@ -188,10 +188,10 @@ async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     verona.learn_leader(vesta_wire::attach::Leader { node: None, ..known });
     assert_eq!(verona.leader(shard(&recipient)), known);
     padua.set_leader_active(shard(&recipient), false);
-    manager.send_xml(sending, &super::manager::chat(&recipient, "patience"));
+    manager.send_xml(sending, &super::manager::chat(&recipient, "delayed"));
     manager.assert_no_stanzas(receiving).await;
     padua.set_leader_active(shard(&recipient), true);
-    assert_eq!(manager.next_ids(receiving, 1).await, ["patience"]);
+    assert_eq!(manager.next_ids(receiving, 1).await, ["delayed"]);
     manager.wait_all_accepted(sending).await;
 }
 

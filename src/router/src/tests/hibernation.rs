@@ -94,7 +94,7 @@ async fn sleeping_phone_is_pushed_and_resumes_after_a_handover() {
     it.phone_manager.lose_connection(it.phone);
     it.send_groupchat("quiet", "early").await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    assert!(it.phone_manager.drop_session(it.phone).is_some(), "its manager need not keep it");
+    assert!(it.phone_manager.drop_session(it.phone).is_some(), "the router tells the manager to drop the session");
     it.assert_pushed("late").await;
     it.manager.send_xml(it.romeo, &chat(&it.juliet, "chat"));
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;

@@ -101,7 +101,7 @@ impl Session {
 }
 
 impl Manager {
-    /// A manager that is linked to every router that can be reached, and knows the leader of every shard.
+    /// Creates a manager, links it to every reachable router, and waits until it knows the leader of every shard.
     pub(super) async fn attach(world: &World, name: &str) -> Self {
         let mut manager = Self::unlinked(world, name);
         manager.link_all();
@@ -144,7 +144,7 @@ impl Manager {
             }
             let Ok(mut link) = self.wires.attach(&self.name.name, router) else { continue };
             let hello = ToRouter::Hello { manager: self.name.clone(), version: VERSION };
-            link.sender.try_send(hello).expect("a new link has room");
+            link.sender.try_send(hello).expect("a new link has capacity");
             self.links.insert(router, link.sender);
             let frames = self.frames_sender.clone();
             self.tasks.spawn(async move {
@@ -258,7 +258,7 @@ impl Manager {
         .await
     }
 
-    /// Sends a request once. `None`: its link was lost, or there is none.
+    /// Sends a request once. Returns `None` if there is no link to the leader, or if the link is lost.
     pub(super) async fn request_once(
         &mut self,
         account: &BareJid,
@@ -276,7 +276,7 @@ impl Manager {
         self.replies.remove(&request)
     }
 
-    /// Processes frames until none has arrived for `quiet`.
+    /// Processes frames until none has arrived for `idle_time`.
     pub(super) async fn process_frames_until_idle(&mut self, quiet: Duration) {
         while tokio::time::timeout(quiet, self.process_frame()).await.is_ok() {}
     }
@@ -287,7 +287,7 @@ impl Manager {
         self.bind_as(&jid.to_bare(), Some(jid.resource())).await
     }
 
-    /// Binds a resource; `None` leaves it to the router.
+    /// Binds a resource. With `None`, the router generates one.
     pub(super) async fn bind_as(&mut self, account: &BareJid, resource: Option<&str>) -> SessionId {
         self.streams += 1;
         self.bind_stream(account, resource, StreamId(self.streams)).await
@@ -447,7 +447,7 @@ impl Manager {
         }
     }
 
-    /// From now on the session's client reads nothing.
+    /// Makes the session's client stop confirming stanzas.
     pub(super) fn stop_reading(&mut self, id: SessionId) {
         self.not_reading.insert(id);
     }
@@ -542,7 +542,7 @@ impl Manager {
     pub(super) async fn assert_no_stanzas(&mut self, id: SessionId) {
         self.process_frames_until_idle(Duration::from_secs(2)).await;
         let left: Vec<String> = self.sessions[&id].inbox.iter().map(to_xml).collect();
-        assert!(left.is_empty(), "{}: received as well: {left:?}", self.jid(id));
+        assert!(left.is_empty(), "{}: received unexpected stanzas: {left:?}", self.jid(id));
     }
 
     /// Takes the stanzas that the session has received so far.

@@ -16,7 +16,7 @@ const BYTES_MAX: usize = 512 << 10;
 #[derive(Debug, Default)]
 pub struct CsiBuffer {
     stanzas: Vec<Arc<Envelope>>,
-    /// Whether an earlier leader's buffer may have been lost.
+    /// Whether the client was already inactive under an earlier leader, so that the stanzas buffered there may be lost.
     pub may_have_missed: bool,
 }
 

@@ -16,7 +16,7 @@ use super::{Delivery, OrphanedStanzas, SessionProgress, complete_guards};
 #[derive(Debug)]
 pub struct MailboxSnapshot {
     pub key: SessionKey,
-    /// The progress that a manager would announce if it had all of `stanzas`.
+    /// The session's sequence numbers, as a manager that had received all of `stanzas` would report them.
     pub progress: SessionProgress,
     /// The unacked stanzas, oldest first.
     pub stanzas: Vec<Arc<Envelope>>,

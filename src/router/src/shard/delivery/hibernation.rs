@@ -15,7 +15,8 @@ use crate::metrics::HIBERNATION_DROPS;
 
 /// The size limit for the stanzas in a checkpoint. A session whose unacked messages to its account exceed it does not hibernate.
 const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
-/// The outbox is thinned after this many stanzas. A large one counts once for each [`UNIT_BYTES`].
+/// The number of added stanzas after which nonessential ones are dropped from the outbox. A large stanza counts once more for each
+/// [`THINNING_UNIT_BYTES`] of its size.
 const THINNING_INTERVAL: usize = 128;
 const UNIT_BYTES: usize = 4 * 1024;
 
@@ -84,8 +85,8 @@ impl Delivery {
         self.sessions.lock().iter().flat_map(|all| all.values()).filter(|it| it.hibernation.is_some()).count()
     }
 
-    /// Whether this leader's state is complete, so that the manager must drop the session. It is not complete if it comes from an earlier
-    /// leader's checkpoint, because the manager may have newer state.
+    /// Whether this leader has a hibernating session's latest state, so that the manager must drop its copy. That is not so if the state
+    /// comes from an earlier leader's checkpoint, because the manager's may be newer.
     pub fn has_replaced_manager(&self, key: SessionKey) -> bool {
         let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Restored;
         self.read(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
@@ -115,7 +116,7 @@ impl Delivery {
         self.read(key, entries).unwrap_or_default()
     }
 
-    /// Whether a sender waits for one of the session's stanzas.
+    /// Whether a sender still waits for the ack of a stanza in the session's outbox.
     pub fn is_awaited(&self, key: SessionKey) -> bool {
         self.update_mailbox(key.number, |mailbox| mailbox.outbox.last_guard().is_some())
     }

@@ -23,13 +23,13 @@ pub enum Arrival {
 #[derive(Debug, Default)]
 pub struct Inbox {
     received: u64,
-    /// The end of the finished prefix.
+    /// The highest sequence number up to which all frames are finished.
     accepted: u64,
     /// The last frame that may have been sent to an earlier leader.
     last_inherited: u64,
     /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
     finished: Vec<u64>,
-    /// All frames after `accepted`, for a hand-over. Empty in a single process.
+    /// Copies of all frames after `accepted`, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<Inbound>,
 }
 
@@ -50,7 +50,7 @@ impl Inbox {
         if sequence.0 <= self.last_inherited { Arrival::Repeated } else { Arrival::Next }
     }
 
-    /// Like [`Inbox::arrive`], and keeps a new frame until it is accepted.
+    /// Like [`Inbox::register`], and keeps a new frame until it is accepted.
     pub fn arrive_and_keep(&mut self, sequence: Sequence, frame: &Inbound) -> Arrival {
         let arrival = self.arrive(sequence);
         if matches!(arrival, Arrival::Next | Arrival::Repeated) {
@@ -59,7 +59,7 @@ impl Inbox {
         arrival
     }
 
-    /// Marks a frame as done. Returns the new end of the prefix, if it grew.
+    /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
         let accepted = self.advance(sequence)?;
         if self.is_settled() {

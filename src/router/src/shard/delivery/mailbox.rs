@@ -41,29 +41,30 @@ pub(super) struct Mailbox {
     /// Whether the outbox overflowed, so that the session is about to end.
     pub(super) overflowing: bool,
     pub(super) slow_reader: Option<SlowReader>,
-    /// Whether the session is detached or being resumed, until its manager announces it.
+    /// Whether the session is detached or being resumed. Cleared when a manager announces the session.
     pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
     pub(super) announced: ReceivedMessages,
-    /// The high-water mark of each broadcast source.
+    /// The id of the newest message that the session has received from each room or other broadcast source.
     pub(super) high_water_marks: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) resume_attempt: u64,
-    /// Set during a resumption, and notified of each step towards [`Delivery::settled_counts`](super::Delivery::settled_counts).
+    /// Set while a resumption fences the old stream. Notified whenever [`Delivery::settled_counts`](super::Delivery::settled_counts) may
+    /// have become available.
     pub(super) fence: Option<Arc<Notify>>,
 }
 
 impl Mailbox {
-    /// A session taken over from another leader, and not yet announced.
+    /// Creates the mailbox of a session from an earlier leader, which its manager has not announced to this leader yet.
     pub(super) fn inherited(key: SessionKey) -> Self {
         Self { epoch: Epoch(key.epoch), outbox: Outbox::inherited(), ..Self::default() }
     }
 
-    /// Wakes a resumption that waits for the session to settle.
+    /// Wakes a resumption that waits for the old stream's frames to finish.
     pub(super) fn notify_progress(&self) {
         if let Some(fence) = &self.fence {
             fence.notify_waiters();
@@ -76,7 +77,7 @@ impl Mailbox {
         self.outbox.release_unreplicable()
     }
 
-    /// The counts with which a manager would announce the session, if it had the stanzas up to `last`.
+    /// The session's sequence numbers, as a manager that had received the stanzas up to `last` would report them.
     pub(super) fn progress(&self, inbox: &Inbox, last: Sequence, confirmed: Sequence) -> SessionProgress {
         SessionProgress {
             received: last,
@@ -116,12 +117,12 @@ impl Mailbox {
         Some(link)
     }
 
-    /// Advances the high-water mark of a broadcast's source.
+    /// Records a broadcast as the newest message that the session has received from its sender.
     pub(super) fn advance_high_water_mark(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         self.high_water_marks.get_or_insert_default().record_stanza(stanza, entry);
     }
 
-    /// Whether a broadcast comes late from an earlier leader of its source.
+    /// Whether a broadcast is a delayed one from an earlier leader of the sending room's shard.
     pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_late(stanza, entry))
     }
@@ -174,7 +175,7 @@ impl Mailbox {
         }
     }
 
-    /// The client's high-water marks, if it has everything up to `delivered`.
+    /// The newest message id that the client has from each room, given that it has received all stanzas up to `delivered`.
     pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
         for undelivered in self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::of(stanza)) {

@@ -3,7 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `inbox`, `outbox`, `csi` | one session's queues; `mailbox` combines them |
-//! | `shares` | limits on one sender's share of an outbox, and on one account's share of memory |
+//! | `limits` | limits on one sender's share of an outbox, and on one account's share of memory |
 //! | `sending`, `receipts` | frames to managers, and their confirmation |
 //! | `resumption`, `hand_over`, `hibernation` | mailbox handling for stream resumption, leadership transfer and hibernation |
 
@@ -61,7 +61,7 @@ pub struct Delivery {
     slow_reader: SlowReader,
 }
 
-/// The answer to a manager's announcement.
+/// The leader's reply when a manager announces a session, that is, reports its sequence numbers to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Announcement {
     /// The last inbound frame that is finished, along with all earlier frames.
@@ -80,7 +80,7 @@ pub struct EndedSession {
     pub accepted: Option<Sequence>,
 }
 
-/// A session's stanzas that only an ended leadership holds.
+/// A session's stanzas that exist only in the memory of a leader whose term has ended.
 #[derive(Debug)]
 pub struct OrphanedStanzas {
     pub key: SessionKey,
@@ -112,7 +112,7 @@ pub struct SessionProgress {
 pub struct LaggingSessions {
     /// Sessions that must end because their outboxes are full.
     pub overflowing: SmallVec<[SessionKey; 1]>,
-    /// Sessions with a backlog, which must be checked with [`Delivery::overflows_account`].
+    /// Sessions with a backlog, which must be checked with [`Delivery::mark_overflowing_if_account_over_limit`].
     pub with_backlog: SmallVec<[SessionKey; 1]>,
     /// Hibernating sessions. The sender waits until the message or its id is replicated.
     pub hibernating: SmallVec<[SessionKey; 1]>,
@@ -254,8 +254,8 @@ impl Delivery {
             .unwrap_or(false)
     }
 
-    /// Handles a lost link: the `in_flight` stanzas are held in their outboxes again, with their guards. Returns `false` if the leadership
-    /// has ended.
+    /// Handles a lost link: the ack guards of the `in_flight` stanzas go back into their outboxes. Returns `false` if the leadership has
+    /// ended.
     pub fn link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
@@ -275,8 +275,8 @@ impl Delivery {
         true
     }
 
-    /// Holds a stanza that a manager refused until the session is announced again or ends. Returns `false` if the leadership that sent it
-    /// has ended.
+    /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again or ends. Returns
+    /// `false` if the leadership that sent it has ended.
     pub fn on_refused(&self, refused: &InFlightStanza) -> bool {
         self.has_sent(refused)
             && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
@@ -298,12 +298,14 @@ impl Delivery {
         self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.unlink_manager(self.id(key.number)));
     }
 
-    /// Marks a session as detached. Only the senders of messages with a deduplication id keep waiting.
+    /// Marks a session as detached, and releases the senders of its stanzas. Senders of messages with a deduplication id keep waiting,
+    /// because those messages can be replicated.
     pub fn on_detached(&self, key: SessionKey) {
         complete_guards(self.update_mailbox(key.number, Mailbox::detach));
     }
 
-    /// Returns the messages that were sent only to these sessions, without duplicates. Each then counts as sent to one more session.
+    /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get them too. Counts
+    /// that session as a further holder of each message.
     pub fn share(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
@@ -333,7 +335,7 @@ impl Delivery {
         EndedSession { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
     }
 
-    /// Drops the stanzas that raced with a session's end.
+    /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their guards.
     pub fn forget(&self, key: SessionKey) {
         self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
@@ -356,7 +358,7 @@ impl Delivery {
         })?
     }
 
-    /// Marks an inbound frame as done, and tells the manager if the finished prefix has grown.
+    /// Marks an inbound frame as done, and acks to the manager the frames that are now finished without a gap.
     pub fn finish_frame(&self, number: u64, epoch: Epoch, sequence: Sequence) {
         self.update_in_epoch(number, epoch, |mailbox| {
             let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
@@ -396,7 +398,7 @@ impl Delivery {
     }
 }
 
-/// Holds a sent stanza again, with its guard, because it may not have arrived.
+/// Puts a sent stanza's ack guard back into its sessions' outboxes, because the stanza may not have arrived.
 fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
     // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
     // confirmed them already, so no receipt would release their senders.

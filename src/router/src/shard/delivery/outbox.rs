@@ -25,7 +25,7 @@ pub const STANZAS_MAX: usize = 2_000;
 const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_MAX);
 /// The most bytes in an outbox, as measured by [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The stanza limit including [bulk stanzas](is_bulk), which also have `BYTES_MAX` of their own.
+/// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `BYTES_MAX` bytes.
 const STANZAS_WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
 
 /// The outbox is full, and its session must end.
@@ -37,7 +37,7 @@ pub struct Unconfirmed {
     pub stanza: Arc<Envelope>,
     /// Released when a manager has the stanza.
     pub guard: AckGuard,
-    /// How many other sessions have the stanza or are responsible for it.
+    /// How many of the account's other sessions also have the stanza. If none has, it is rerouted when this session ends.
     pub other_holders: usize,
 }
 
@@ -98,10 +98,10 @@ impl Load {
     }
 }
 
-/// Guards to complete outside any lock, because that may accept their frames.
+/// Ack guards that the caller must complete outside any lock, because completing a guard may ack its frame.
 pub type ReleasedGuards = Vec<AckGuard>;
 
-/// An idle outbox owns no heap memory.
+/// A session's queue of unconfirmed outbound stanzas. It owns no heap memory while it is idle.
 #[derive(Debug, Default)]
 pub struct Outbox {
     /// The unconfirmed stanzas, oldest first.
@@ -244,7 +244,7 @@ impl Outbox {
         self.stanzas.iter_mut().map(|it| &mut it.guard).rfind(|guard| guard.is_awaited())
     }
 
-    /// Holds a guard for a sent stanza that may not have arrived, unless it is confirmed.
+    /// Attaches an ack guard to a sent stanza that may not have arrived. Does nothing if the client has confirmed the stanza.
     pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
         let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());
         if let Some(sent) = at.and_then(|at| self.stanzas.get_mut(at)).filter(|it| Arc::ptr_eq(&it.stanza, stanza)) {
@@ -260,13 +260,13 @@ impl Outbox {
         self.release(|stanza| MessageId::of_account_message(stanza).is_none())
     }
 
-    /// Takes the guard of the last [`Outbox::next_unsent`], for the link to hold.
+    /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the receipt arrives.
     pub fn take_guard(&mut self) -> AckGuard {
         let last = self.sent.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
         last.map(|last| std::mem::take(&mut last.guard)).unwrap_or_default()
     }
 
-    /// The next stanza to send, with its number. `None`: all are sent, or the numbers are unknown.
+    /// The next stanza to send, with its sequence number. `None` if all are sent, or if the sequence numbers are still unknown.
     pub fn next_unsent(&mut self) -> Option<(Sequence, Arc<Envelope>)> {
         let number = self.first_sequence? + self.sent as u64;
         let stanza = self.stanzas.get(self.sent)?.stanza.clone();
@@ -274,7 +274,7 @@ impl Outbox {
         Some((Sequence(number), stanza))
     }
 
-    /// Undoes [`Outbox::next_unsent`], because the link was full.
+    /// Marks the stanza from the last [`Outbox::next_unsent`] as unsent again, because the link was full.
     pub fn unsend(&mut self) {
         self.sent -= 1;
     }
@@ -316,8 +316,7 @@ impl Outbox {
         released
     }
 
-    /// Drops the possible duplicates that the manager's announcement covers, and broadcasts that came late from an
-    /// earlier leader.
+    /// Drops the queued stanzas that the manager reports it already has, and delayed broadcasts from an earlier leader.
     pub fn apply_announcement(&mut self, entries: &ReceivedMessages, marks: &HighWaterMarks) -> ReleasedGuards {
         self.entries.merge(entries);
         if self.first_sequence.is_some() {
@@ -353,7 +352,7 @@ impl Outbox {
         self.entries.unstored().contains(dedup_key)
     }
 
-    /// Whether only an unconfirmed copy of a stored message is here. A copy is not rerouted if the session ends.
+    /// Whether the outbox holds a stored message only as a carbon copy (XEP-0280). A carbon copy is not rerouted if the session ends.
     pub fn has_only_copy(&self, entry: u64) -> bool {
         let mut matching = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
         matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::COPY))
@@ -404,7 +403,7 @@ impl Outbox {
         self.restore(Sequence(first - 1), stanzas);
     }
 
-    /// The last stanza sent and the last one confirmed. `None`: the numbers are unknown, or unacked stanzas are
+    /// The sequence numbers of the last stanza sent and the last one confirmed. `None` if they are unknown, or if unacked stanzas are
     /// missing.
     pub fn progress(&self) -> Option<(Sequence, Sequence)> {
         let first = self.first_sequence.filter(|_| !self.is_incomplete())?;
@@ -439,7 +438,7 @@ impl Outbox {
         self.stanzas.into()
     }
 
-    /// The ids of the stored messages whose guards are awaited, sorted.
+    /// The sorted ids of the stored messages whose senders still wait for an ack.
     pub fn awaited_ids(&self) -> Vec<StoredId> {
         let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.account_stored_id() > 0);
         let mut awaited: Vec<_> = awaited.map(|it| StoredId(it.stanza.account_stored_id())).collect();

@@ -10,8 +10,8 @@ use super::{Delivery, outlives_session};
 use crate::routing::managers::ManagerHandle;
 
 impl Delivery {
-    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are abandoned, one of the
-    /// `eligible` sessions must be connected instead.
+    /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are detached and have no
+    /// manager, one of the `eligible` sessions must be connected instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
         let mut pending: Vec<_> =
             recipients.iter().map(|sessions| self.reachable_or_eligible(sessions, eligible)).collect();
@@ -59,7 +59,7 @@ impl Delivery {
         })
     }
 
-    /// A session's link, if the outbox has been sent completely.
+    /// A session's link to its manager, if every stanza in its outbox has been sent.
     fn link_if_all_sent(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
         self.read(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
     }

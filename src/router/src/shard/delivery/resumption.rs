@@ -1,7 +1,6 @@
 //! The mailbox operations that XEP-0198 resumption needs.
 //!
-//! A session is *fenced* while it is resumed: its old stream is ignored, so that the count that the new stream is told
-//! is final.
+//! A session is *fenced* while it is resumed: its old stream is ignored, so that the stanza count reported to the new stream is final.
 
 use std::sync::Arc;
 
@@ -21,7 +20,7 @@ use crate::routing::managers::ManagerHandle;
 /// The counts of a session that has no frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SettledCounts {
-    /// The last frame from its client.
+    /// The last frame accepted from the client.
     pub accepted: Sequence,
     /// The last frame sent to the client.
     pub sent: Sequence,
@@ -30,8 +29,8 @@ pub struct SettledCounts {
 }
 
 impl Delivery {
-    /// Fences a session. Returns a notifier that fires on each step towards [`Delivery::settled_counts`]. `None`: the leadership has ended,
-    /// or the session has a newer epoch.
+    /// Makes the session ignore its old stream. Returns a notifier that fires whenever [`Delivery::settled_counts`] may have become
+    /// available, or `None` if the leadership has ended or the session has a newer epoch.
     pub fn fence(&self, key: SessionKey) -> Option<Arc<Notify>> {
         let mut sessions = self.sessions.lock();
         let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
@@ -49,7 +48,7 @@ impl Delivery {
         self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.fence.is_some()).unwrap_or(false)
     }
 
-    /// The ids of a session's stored messages whose guards are awaited.
+    /// The ids of a session's stored messages whose senders still wait for an ack.
     pub fn awaited_ids(&self, key: SessionKey) -> Vec<StoredId> {
         self.read(key, |mailbox| mailbox.outbox.awaited_ids())
     }
@@ -70,7 +69,7 @@ impl Delivery {
         self.read(key, |mailbox| mailbox.outbox.stanzas_after(delivered).filter(is_recognisable).cloned().collect())
     }
 
-    /// The session's counts. `None`: frames are in progress, or it was not announced here.
+    /// The session's final stanza counts. `None` while frames are in progress, or if no manager has announced the session to this leader.
     pub fn settled_counts(&self, key: SessionKey) -> Option<SettledCounts> {
         let sessions = self.sessions.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;
@@ -123,8 +122,8 @@ impl Delivery {
         missed
     }
 
-    /// The progress and unacked stanzas of a session without a manager. `None`: it has one, frames are in progress, or
-    /// it is unknown.
+    /// The progress and unacked stanzas of a session without a manager. `None` if the session has a manager, has frames in progress, or is
+    /// unknown.
     pub fn checkpoint_data(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         let sessions = self.sessions.lock();
         let mailbox =

@@ -19,9 +19,9 @@ use crate::routing::{AckGuard, MessageId};
 #[derive(Clone, Copy)]
 struct Outgoing<'a> {
     stanza: &'a Arc<Envelope>,
-    /// Set for a broadcast message.
+    /// The source and stored id of a broadcast message. `None` for other stanzas.
     entry: Option<BroadcastEntry>,
-    /// The number of sessions that it goes to.
+    /// The number of sessions that the stanza goes to.
     targets: usize,
     guard: &'a AckGuard,
 }
@@ -30,7 +30,7 @@ struct Outgoing<'a> {
 type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 
 impl Delivery {
-    /// Puts a stanza into the sessions' outboxes and sends it. `guard` is held until a manager has it. `None`: the
+    /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
     /// leadership has ended.
     pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<LaggingSessions> {
         // A dead manager must not let presence fill other routers' lanes (P7).
@@ -72,7 +72,7 @@ impl Delivery {
                 }
             }
         }
-        // Under the lock, to keep each session's numbers in order. Sending never blocks.
+        // Send under the lock, to keep each session's sequence numbers in order. Sending never blocks.
         self.send(frames, sessions, outgoing);
         Some(backlogged)
     }
@@ -162,7 +162,7 @@ impl Delivery {
         });
     }
 
-    /// Keeps `guard` pending until the session's last awaited stanza reaches the manager.
+    /// Keeps `guard` pending until the manager has the session's newest stanza that a sender waits on.
     pub fn await_last(&self, number: u64, guard: &AckGuard) {
         self.update_mailbox(number, |mailbox| match mailbox.outbox.last_guard() {
             Some(existing_guard) => existing_guard.join(guard),
@@ -170,7 +170,7 @@ impl Delivery {
         });
     }
 
-    /// Sends a lagging session's next stanza and returns its guard. `None`: the session has caught up.
+    /// Sends a lagging session's next stanza and returns its guard. Returns `None` if the session has no more unsent stanzas.
     pub fn send_next(
         &self,
         number: u64,
@@ -186,7 +186,7 @@ impl Delivery {
         };
         let target = Target { session: number, epoch: mailbox.epoch, sequence };
         let guard = mailbox.outbox.take_guard();
-        // Under the lock, so that a duplicate finds the guard either here or on the link.
+        // Send under the lock, so that a duplicate of the stanza finds its guard either in the outbox or on the link.
         let _is_sent = link.deliver(permit, self.frame(vec![target], stanza), &guard);
         Some(guard)
     }
@@ -196,7 +196,8 @@ impl Delivery {
     }
 }
 
-/// The link and sequence number for the outbox's new stanza. `None`: it stays in the outbox with its guard.
+/// The link and sequence number for the outbox's new stanza. `None` if the stanza cannot be sent now, and stays in the outbox with its
+/// guard.
 fn assign_target<'a>(
     number: u64,
     mailbox: &'a mut Mailbox,

@@ -12,11 +12,11 @@ use super::outbox::BYTES_MAX;
 
 /// The most bytes in all outboxes of one account. Beyond that, a session with a backlog ends when it gets another stanza.
 const ACCOUNT_BYTES_MAX: usize = 4 * BYTES_MAX;
-/// A smaller backlog never ends a session.
+/// The outbox size from which a session counts as having a backlog. The account limit never ends a session below it.
 const BACKLOG_BYTES: usize = BYTES_MAX / 8;
 
-/// A clone marks a session whose client is far behind, but keeps confirming stanzas. The number of clones tells without a lock whether a
-/// shard has such a session.
+/// Marks a session whose client has a large backlog but keeps confirming stanzas. Each such session holds a clone, so the reference count
+/// shows without a lock whether a shard has any.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SlowReader(Arc<()>);
 
@@ -41,7 +41,8 @@ impl Delivery {
         self.has_slow_readers() && self.read(key, |mailbox| mailbox.slow_reader.is_some())
     }
 
-    /// Whether a slow reader's outbox is nearly full, and most of it is from this [party](vesta_engine::RouteTable::party).
+    /// Whether a slow reader's outbox is nearly full, mostly with stanzas from `party`, a sender as
+    /// [`RouteTable::party`](vesta_engine::RouteTable::party) identifies it.
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
         self.read(key, |mailbox| {
             mailbox.slow_reader.is_some()
@@ -50,7 +51,8 @@ impl Delivery {
         })
     }
 
-    /// Marks a session as overflowing if the sessions of its account hold too much. Returns whether it must now end.
+    /// Marks a session as overflowing if the outboxes of its account together exceed [`ACCOUNT_BYTES_MAX`]. Returns whether it must now
+    /// end.
     pub fn overflows_account(&self, key: SessionKey, account_sessions: &[SessionKey]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };

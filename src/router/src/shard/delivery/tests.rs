@@ -27,7 +27,7 @@ fn message(id: &str) -> Arc<Envelope> {
 /// The next frame that the link's writer sends for the session.
 fn next_frame(delivery: &Delivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
     let (sender, mut receiver) = mpsc::channel(1);
-    let permit = sender.try_reserve().expect("a new link has room");
+    let permit = sender.try_reserve().expect("a new link has capacity");
     delivery.send_next(KEY.number, link, permit)?.done();
     receiver.try_recv().ok()
 }
@@ -144,7 +144,7 @@ fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     delivery.deliver(&[KEY], &message("nobody waits"), &AckGuard::none());
-    delivery.deliver(&[KEY], &message("in no log"), &awaited);
+    delivery.deliver(&[KEY], &message("not stored"), &awaited);
     delivery.deliver(&[KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
     let undelivered = delivery.remove_session(KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
@@ -180,10 +180,10 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     let entry = |id, logged| Arc::new(Envelope { logged, ..Envelope::clone(&message(id)) });
-    delivery.deliver(&[KEY], &entry("on its way", 10), &awaited);
+    delivery.deliver(&[KEY], &entry("in flight", 10), &awaited);
     delivery.on_stream_ended(KEY);
     delivery.deliver(&[KEY], &entry("late", 20), &awaited);
-    assert_eq!(received(&mut receiver), [(1, 1, "on its way".into())]);
+    assert_eq!(received(&mut receiver), [(1, 1, "in flight".into())]);
     assert_eq!(delivery.awaited_ids(KEY), [StoredId(10), StoredId(20)]);
 }
 
@@ -207,7 +207,7 @@ fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
     narrow.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_each), Some(true));
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
-    assert_eq!(are_received(&one_for_each), Some(false), "there was no room");
+    assert_eq!(are_received(&one_for_each), Some(false), "the link was full");
     assert_eq!(are_received(&one_for_both), Some(true));
     assert!(next_frame(&delivery, &narrow).is_some());
     narrow.handle_receipt(2, &[]);
@@ -297,7 +297,7 @@ fn close_stops_delivery_and_returns_unsent_stanzas() {
     delivery.on_bound(KEY, link);
     delivery.deliver(&[KEY], &message("sent"), &AckGuard::none());
     delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
-    let OrphanedStanzas { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("something was not sent");
+    let OrphanedStanzas { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("a stanza is unsent");
     assert_eq!((key, envelopes(stanzas)), (KEY, vec![message("not sent")]));
     assert!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()).is_none());
     delivery.finish_frame(1, Epoch(1), Sequence(1));
@@ -373,12 +373,12 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
         delivery.on_announced(KEY, link.clone(), progress);
     };
     announce(4, &[10]);
-    delivery.deliver(&[KEY], &entry("younger", 30), &AckGuard::none());
+    delivery.deliver(&[KEY], &entry("newer", 30), &AckGuard::none());
     announce(5, &[10, 30]);
-    for (id, logged) in [("younger", 30), ("older", 20), ("older", 20), ("had before", 10)] {
+    for (id, logged) in [("newer", 30), ("older", 20), ("older", 20), ("already received", 10)] {
         delivery.deliver(&[KEY], &entry(id, logged), &AckGuard::none());
     }
-    assert_eq!(received(&mut receiver), [(1, 5, "younger".into()), (1, 6, "older".into())]);
+    assert_eq!(received(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
 }
 
 /// P4: an older entry is also delivered if yet another leader took over before it arrived.
@@ -392,7 +392,7 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
         link.clone(),
         SessionProgress { received: Sequence(2), entries, ..SessionProgress::default() },
     );
-    for (id, logged) in [("younger", 30), ("older", 20), ("had before", 10)] {
+    for (id, logged) in [("newer", 30), ("older", 20), ("already received", 10)] {
         let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::MAYBE_DELIVERED);
         delivery.deliver(&[KEY], &Arc::new(entry), &AckGuard::none());
@@ -404,7 +404,7 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
 #[test]
 fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let flush_offline = |delivery: &Delivery| {
-        for (id, logged) in [("waits for long", 10), ("had before", 20), ("waits", 30)] {
+        for (id, logged) in [("old offline", 10), ("already received", 20), ("new offline", 30)] {
             let mut offline = Envelope { logged, ..Envelope::clone(&message(id)) };
             offline.flags.set(Flags::DELAY);
             delivery.deliver(&[KEY], &Arc::new(offline), &AckGuard::none());
@@ -415,7 +415,7 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
         entries: ReceivedMessages::new(15, [20, 40]),
         ..SessionProgress::default()
     };
-    let expected: [(u64, u64, String); 2] = [(1, 3, "waits for long".into()), (1, 4, "waits".into())];
+    let expected: [(u64, u64, String); 2] = [(1, 3, "old offline".into()), (1, 4, "new offline".into())];
     let (first, mut receiver) = link(8);
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     delivery.on_announced(KEY, first, progress.clone());
@@ -529,7 +529,7 @@ fn differently_ordered_queues_of_detached_sessions_merge_without_duplicates() {
     assert_eq!(shared, [first, second, alone]);
 }
 
-/// A room's groupchat message with the archive id `logged`.
+/// A room's groupchat message with the archive id `stored_id`.
 fn groupchat(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
     let stanza = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room);
@@ -545,19 +545,19 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
     delivery.on_bound(KEY, link);
     let none = Flags::default();
     let arrivals = [
-        ("enters", 10, Flags::COPY),
+        ("join", 10, Flags::COPY),
         ("a", 11, Flags::MAYBE_DELIVERED),
         ("b", 12, none),
         ("a", 11, none),
         ("b", 12, none),
     ];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
-    let rejoins = [("again", 12, Flags::COPY), ("anew", 1, Flags::COPY), ("c", 2, none)];
+    let rejoins = [("again", 12, Flags::COPY), ("recreated", 1, Flags::COPY), ("c", 2, none)];
     for (id, logged, flags) in arrivals.into_iter().chain(rejoins) {
         delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
     }
     let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
-    assert_eq!(received_ids, ["enters", "a", "b", "again", "anew", "c"]);
+    assert_eq!(received_ids, ["join", "a", "b", "again", "recreated", "c"]);
 }
 
 /// P2: the room's messages are also deduplicated if the session's shard has a new leader too, to which the manager has not yet announced

@@ -1,8 +1,8 @@
 //! Tracks the pending redelivery of stored messages that no connection manager has received.
 //!
-//! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard
-//! replicates the messages' ids and releases the senders, and the next leader reads the messages from the store. The
-//! ids are listed one by one, because other entries may have senders that still wait and will retransmit.
+//! Senders wait until a manager has their message, but cannot wait as long as a session may be detached. So the shard replicates the
+//! messages' ids and releases the senders, and the next leader reads the messages from the store. The ids are listed one by one, because
+//! the senders of other stored messages may still be waiting, and will retransmit those.
 
 use std::sync::Arc;
 
@@ -49,11 +49,12 @@ impl Failover {
         }
     }
 
-    /// The stored messages after `delivered`, which only this leader holds until the new manager has them.
+    /// The ids of the stored messages that a resumed session must get again: those after `delivered`. Only this leader holds them until the
+    /// new manager has them.
     pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
         let delivered_entries = self.delivery.delivered_entries(key, delivered);
         let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
-        // An earlier leader's pending entries may not be loaded yet.
+        // Redeliveries that an earlier leader recorded may not be in the outbox yet.
         pending_entries
             .extend(self.pending_entries(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
         pending_entries.sort_unstable();
@@ -61,7 +62,7 @@ impl Failover {
         pending_entries
     }
 
-    /// Removes the pending entries that have been delivered.
+    /// Proposes to remove the pending redeliveries that their sessions have received.
     pub fn forget_delivered(self: &Arc<Self>) {
         let attached = self
             .sessions_with_entries()

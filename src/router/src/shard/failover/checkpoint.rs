@@ -1,4 +1,4 @@
-//! Stream management checkpoints.
+//! Saves and restores checkpoints: replicated copies of a session's stream management (XEP-0198) state.
 //!
 //! A session's counts are known to its manager and to the shard's leader, and each tells the other after a loss. When
 //! the manager is lost, the leader replicates the frames in which the manager would announce its sessions. The next
@@ -18,7 +18,7 @@ use super::{Event, Failover};
 use crate::shard::delivery::SessionProgress;
 use crate::shard::state::{Checkpoint, Command, Record};
 
-/// Sessions per proposal, which must fit into one message between nodes.
+/// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
 /// The most bytes of unacked stanzas in a checkpoint. With more, the session does not survive a leader change.
 const BYTES_MAX: usize = 64 * 1024;
@@ -52,7 +52,7 @@ impl Failover {
                 _ => state.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
             }
         });
-        // A session's own presence stays in progress until it is echoed. The next leader refreshes it.
+        // A session's presence frame stays in progress until its echo is delivered, so release it. The next leader refreshes presence.
         absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_ephemeral()));
         self.save_checkpoints(&absent).await;
     }
@@ -110,7 +110,7 @@ impl Failover {
         .to_bytes()
     }
 
-    /// The checkpoint that is replicated with a resumption.
+    /// Encodes the checkpoint that is replicated with a resumption, in case the leader is lost before it answers.
     pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
         let key = record.session.key;
         let (entries, high_water_marks) =
@@ -131,7 +131,7 @@ impl Failover {
         self.replay_checkpoint(key, checkpoint)
     }
 
-    /// Restores the checkpoint of a session without a manager. `false`: there is none, or it was restored already.
+    /// Restores the checkpoint of a session without a manager. Returns `false` if there is none, or if it was restored already.
     pub fn restore_checkpoint(&self, key: SessionKey) -> bool {
         let Some(Record { manager, resumption: Some(resumption), .. }) =
             self.state.read(|state| state.record(key).cloned())

@@ -1,8 +1,8 @@
 //! The deduplication window that a new leader reloads (P2), independent of clock skew.
 //!
-//! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two timestamps
-//! of its leaders, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before
-//! [`WindowStart::since`]. If a leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
+//! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two readings of its leaders'
+//! clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before [`WindowStart::since`]. If a
+//! leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,14 +16,14 @@ use super::Failover;
 use crate::clock;
 use crate::shard::state::{Command, WindowStart};
 
-/// A leader's view of the window.
+/// A leader's in-memory state of the deduplication window.
 #[derive(Debug)]
 pub struct Window {
     /// The deduplication keys of recent stanzas.
     pub recent: Arc<DedupTable>,
     /// When the window last advanced.
     last_advanced: Mutex<Instant>,
-    /// The lower bound for new ids.
+    /// The earliest timestamp that the id of a newly stored message may have.
     min_timestamp: AtomicU64,
 }
 
@@ -69,7 +69,7 @@ impl Failover {
         }
         let this = self.clone();
         self.spawn(async move {
-            // If this fails, the window only starts earlier.
+            // A failed proposal is harmless: the window then keeps its earlier start.
             if this.state.propose(Command::AdvanceWindow { at }).await.is_ok() {
                 this.window.min_timestamp.store(at.0, Ordering::Relaxed);
             }

@@ -15,13 +15,13 @@ use super::{Event, Failover};
 use crate::clock;
 use crate::shard::state::{Command, Outcome, Record, Resumption};
 
-/// Sessions ended per sweep, so that their proposals do not delay everything else.
+/// The most sessions that one sweep ends, so that their proposals do not delay everything else.
 const SESSIONS_PER_SWEEP: usize = 2_000;
 
 /// How long a manager whose link is up has to announce a session to a new leader.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The action to take on an abandoned or expired session.
+/// The action to take on a session that has lost its manager or whose resumption timeout has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpiryAction {
     End,
@@ -52,7 +52,7 @@ impl Failover {
         self.detached.deadlines.lock().iter().filter(|(_, until)| **until <= now).map(|(number, _)| *number).collect()
     }
 
-    /// A session is no longer detached, because it was resumed or has ended.
+    /// Cancels a detached session's expiry timer, because the session was resumed or has ended.
     pub(super) fn clear_detached(&self, account: &BareJid, key: SessionKey) {
         self.detached.deadlines.lock().remove(&key.number);
         self.with_leader(|leader| leader.on_session_reattached(account));
@@ -116,8 +116,8 @@ impl Failover {
         }
     }
 
-    /// The action for an abandoned or expired session, or else `None`. Call this from an event in the account's queue, because elsewhere a
-    /// session that is being bound looks abandoned.
+    /// The action for a session that has lost its manager or has expired, or else `None`. Call this from an event in the account's queue,
+    /// because elsewhere a session that is being bound looks as if it had no manager.
     pub fn expiry_action(&self, key: SessionKey) -> Option<ExpiryAction> {
         let now = clock::instant();
         self.state.read(|state| {
@@ -196,8 +196,8 @@ impl Failover {
         true
     }
 
-    /// A manager that was presumed lost has announced a session again. If the client has gone, the manager reports that
-    /// next.
+    /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client has disconnected,
+    /// the manager reports that next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         let lost = self.state.read(|state| state.record(key).and_then(Record::detached_or_lost).cloned());
         // The session may have begun to hibernate since.

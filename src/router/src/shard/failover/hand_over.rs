@@ -31,7 +31,7 @@ const BYTES_PER_CALL: usize = 1024 * 1024;
 #[derive(Debug, Default)]
 pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
 
-/// The old leader's side.
+/// Sending sessions, on the old leader.
 impl Failover {
     /// Sends the mailboxes of the ended leadership to the next one.
     pub async fn hand_over(&self, snapshots: Vec<MailboxSnapshot>) {
@@ -119,7 +119,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
     Some(snapshot)
 }
 
-/// The new leader's side.
+/// Receiving sessions, on the new leader.
 impl Failover {
     /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
@@ -156,7 +156,7 @@ impl Failover {
         }
     }
 
-    /// Restores the sessions that no manager has announced from the previous leader, or else from their checkpoints.
+    /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their checkpoints.
     pub fn restore_inherited(&self) {
         let numbers: Vec<_> = self.handed_over.0.lock().keys().copied().collect();
         for number in numbers {

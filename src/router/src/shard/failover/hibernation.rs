@@ -101,7 +101,8 @@ impl Failover {
             && self.delivery.mark_checkpoint_saved(key)
     }
 
-    /// Tells a manager to drop a hibernating session whose checkpoint has replaced it. Returns whether the manager was told.
+    /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns whether the manager
+    /// was told.
     pub fn drop_from_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
         let is_replaced = self.delivery.has_replaced_manager(key);
         if is_replaced {

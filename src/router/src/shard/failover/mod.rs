@@ -70,13 +70,14 @@ pub trait Leader: Send + Sync {
     fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event);
     /// Runs a task, and keeps the leader alive until it ends.
     fn run(self: Arc<Self>, task: BoxFuture<'static, ()>);
-    /// Ends a session with `error`. Without an error, ends it as lost, provided that it is still abandoned when the event runs.
+    /// Ends a session with `error`. Without an error, the session is ended as lost, but only if it still has no manager or is still expired
+    /// when the event runs.
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
     /// Puts a stanza into a session's outbox.
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
     /// Processes a client's frame that an earlier leader did not finish.
     fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound);
-    /// One of the account's sessions is no longer detached.
+    /// Notifies the leader that one of the account's sessions is no longer detached.
     fn on_session_reattached(self: Arc<Self>, account: &BareJid);
     /// Whether a stream that has authenticated in this credential generation may resume a session.
     fn check_access(

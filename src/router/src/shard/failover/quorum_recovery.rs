@@ -4,8 +4,8 @@
 //! that replica's sessions and entities. Managers announce their sessions as to any new leader, and a session that none
 //! announces ends. If the router restarts before the new group has the state, it starts again from its disk.
 //!
-//! A session that the replica lacks is closed, and its client logs in again. Managers know a session's counts, but not
-//! its presence or slots. Its contacts are told that it is offline ([`Failover::lost_session`]).
+//! A session that the replica lacks is closed, and its client logs in again. Managers know a session's counts, but not its presence or
+//! slots. Its contacts are told that it is offline ([`Failover::lost_session_placeholder`]).
 
 use std::sync::Arc;
 
@@ -21,11 +21,11 @@ use crate::clock;
 use crate::raft::{Group, RaftHost};
 use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, split_into_chunks};
 
-/// Sessions per proposal, which must fit into one message between nodes.
+/// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
 
-/// A stopped replica's state, including entries not known to be committed: their proposers may have been answered.
-/// `None`: its group had not started.
+/// A stopped replica's state. It includes the entries not known to be committed, because the lost leader may have committed and answered
+/// them. `None` if the replica's group had not started.
 pub fn state_from_replica(replica: &Group<ShardMachine>) -> Option<ShardState> {
     let state = replica.read(|machine| machine.0.clone());
     Some(apply_commands(state, replica.uncommitted_commands(), replica.id())).filter(is_initialised)
@@ -57,13 +57,13 @@ fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -
     state
 }
 
-/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the
-/// window.
+/// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the deduplication window.
 fn is_initialised(state: &ShardState) -> bool {
     state.last_session() > 0 || state.window_start() != WindowStart::default()
 }
 
-/// Gives a new group the recovered state, before anyone leads the shard. `false`: a proposal failed, so call it again.
+/// Proposes the recovered state to a new group, before the shard has a leader. Returns `false` if a proposal failed; the caller then
+/// retries.
 pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, surviving: &ShardState) -> bool {
     if group.read(|machine| is_initialised(&machine.0)) {
         return true;
@@ -102,8 +102,8 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
 }
 
 impl Failover {
-    /// A stand-in for an announced session that was lost with an earlier generation, so that its contacts can be told.
-    /// `None` after a new bootstrap, when the contacts log in again too.
+    /// Builds a placeholder for a session that a manager has announced but quorum recovery has lost, so that its contacts can get
+    /// unavailable presence. `None` after a new bootstrap, because the contacts then log in again too.
     pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
         let has_survived = |state: &ShardState| state.by_number(key.number).is_some() || state.departed(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
@@ -145,7 +145,7 @@ mod tests {
             let Outcome::Bound { session, .. } = bound else { panic!("not bound: {bound:?}") };
             last = Some(session);
         }
-        surviving.apply(Command::End { key: last.expect("one was bound") });
+        surviving.apply(Command::End { key: last.expect("a session was bound") });
         surviving.apply(Command::AdvanceWindow { at: Timestamp(7) });
         let record = |name: usize| RecordChange { name: name.to_string(), value: Some(vec![b'x'; 16 * 1024].into()) };
         let source = BareJid::parse("coven@rooms.example.com").expect("a JID");

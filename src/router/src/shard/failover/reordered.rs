@@ -17,7 +17,7 @@ use crate::shard::delivery::{OrphanedStanzas, Unconfirmed, outlives_session};
 /// How long a live manager may take to reconnect to a router.
 const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Whether a message is neither archived nor going to be retransmitted.
+/// Whether this leader has the only copy of a message: it is not archived, and no sender will retransmit it.
 fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
     let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
@@ -25,7 +25,7 @@ fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJ
 }
 
 impl Failover {
-    /// Removes the messages that exist nowhere else from `leftover`, and sends them to the next leader to bounce. Messages already sent to
+    /// Removes the messages that exist nowhere else from `orphaned`, and sends them to the next leader to bounce. Messages already sent to
     /// a live manager are not bounced.
     pub fn extract_reordered(&self, leftover: &mut OrphanedStanzas) {
         let record = self.state.read(|state| state.record(leftover.key).cloned());
@@ -57,7 +57,7 @@ impl Failover {
     pub fn bounce_reordered(&self, account: &BareJid, stanza: &Envelope) {
         let sessions: Vec<_> = self.state.read(|state| state.records(account).map(|it| it.session.key).collect());
         if !sessions.into_iter().any(|key| self.delivery.was_sent_to(key, stanza)) {
-            let text = "A part of the server was lost, and this message may not have arrived. Send it again.";
+            let text = "A server failure may have lost this message. Send it again.";
             self.router.bounce(stanza, &StanzaError::new(Condition::RecipientUnavailable).with_text(text));
         }
     }

@@ -4,8 +4,8 @@
 //! verify ─► fence the old stream ─► finish its frames ─► Raft: next epoch ─► answer, then retransmit
 //! ```
 //!
-//! Finishing the old frames makes both counts final. That wait runs outside the account's queue, because the frames are
-//! in it.
+//! Finishing the old stream's frames makes both stanza counts final. The wait for them runs outside the account's queue, because the frames
+//! are in that queue.
 //!
 //! The newest request wins: an earlier stream is closed with `conflict`, and a delayed earlier request is refused. If
 //! the old manager and the leader are lost together without a [checkpoint](super::checkpoint) or a
@@ -37,7 +37,7 @@ use crate::shard::state::{Command, Outcome, Record, Resumption};
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether the old manager is lost, while waiting for the old stream's frames.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// How many ended sessions' counts each shard keeps (P7).
+/// The most ended sessions whose handled-stanza count a shard keeps (P7).
 const ENDED_COUNTS_MAX: usize = 1_024;
 
 /// A client's request to resume.
@@ -57,7 +57,7 @@ pub struct ResumeRequest {
     pub stream: StreamId,
     /// The new stream's login details, for the session's login slot.
     pub login: bytes::Bytes,
-    /// The credential generation of that login.
+    /// The account's credential generation when the new stream authenticated.
     pub generation: Option<u64>,
 }
 
@@ -72,7 +72,7 @@ enum RefusalReason {
     StateLost,
     /// The old stream's stanzas are still being processed. The client may try again.
     Unsettled,
-    /// The new stream's access has ended since it authenticated.
+    /// The new stream's login has been revoked since it authenticated.
     Revoked,
     /// The database is unavailable for the access check. The client may try again.
     AccessCheckFailed,
@@ -119,7 +119,7 @@ impl ResumeRequest {
     }
 }
 
-/// The counts of ended resumable sessions, for clients that come too late (§5).
+/// The handled-stanza counts of ended resumable sessions, which are reported to clients that resume too late (XEP-0198 §5).
 #[derive(Debug, Default)]
 struct EndedSessionCounts(VecDeque<(Digest, u32)>);
 
@@ -189,7 +189,7 @@ impl Failover {
         self.spawn(async move { this.prepare_resumption(account, resume).await });
     }
 
-    /// Waits until the session is settled, then queues the takeover.
+    /// Waits until the old stream's frames have finished, then queues the `Resume` event.
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let Some(leader) = self.leader.upgrade() else { return };
         if let Err(error) = leader.check_access(account.clone(), resume.generation).await {
@@ -230,7 +230,7 @@ impl Failover {
         })
     }
 
-    /// Fences the session and waits for its frames to finish. `false`: its inbound count is lost.
+    /// Fences the session's old stream and waits for its frames to finish. Returns `false` if no node knows its inbound count any more.
     async fn settle(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
             // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
@@ -253,7 +253,7 @@ impl Failover {
                     return false;
                 }
             }
-            // With a timeout, because a lost manager sends no notification.
+            // Wait with a timeout, because the loss of a manager causes no notification.
             let _ = timeout(POLL_INTERVAL, next).await;
         }
     }

@@ -1,7 +1,7 @@
 //! Replicates unarchived messages while no connection manager has them (P1).
 //!
-//! That happens when a manager is lost, and briefly during a resumption. Archived messages between them are replicated
-//! too, so that the next leader has the order (P3).
+//! That happens when a manager is lost, and briefly during a resumption. Archived messages in the same outbox are replicated too, so that
+//! the next leader knows their order (P3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::shard::state::{Command, Record, Unacked};
 
 /// The most bytes of replicated messages per session (P7). Messages beyond that stay only on the leader.
 const BYTES_MAX: usize = 128 * 1024;
-/// Sessions per proposal, which must fit into one message between nodes.
+/// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 32;
 /// How long one sweep waits for a manager's receipt.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(500);
@@ -47,7 +47,8 @@ fn replicated_messages(record: &Record) -> &[Bytes] {
     record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked)
 }
 
-/// Whether the shard holds data that is obsolete once the session's manager has everything.
+/// Whether the shard holds unacked messages or a resumption checkpoint for the session. Both are obsolete once its manager has received all
+/// stanzas.
 fn has_replicated_data(record: &Record) -> bool {
     record.resumption.as_ref().is_some_and(|it| !it.unacked.is_empty() || !it.resumed_from.is_empty())
 }
@@ -63,7 +64,7 @@ impl UnackedSessions {
 }
 
 impl Failover {
-    /// Replicates these sessions' messages after `delivered`, then releases their senders. `false`: a proposal failed.
+    /// Replicates these sessions' messages after `delivered`, then releases their senders. Returns `false` if a proposal failed.
     pub async fn replicate_unacked(&self, sessions: &[SessionKey], delivered: Sequence) -> bool {
         let undelivered = |key: &SessionKey| (*key, self.delivery.undelivered_messages(*key, delivered));
         let mut to_replicate = sessions

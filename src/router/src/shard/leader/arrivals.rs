@@ -72,7 +72,8 @@ impl ShardLeader {
                 return false;
             }
             Err(SubmitError::QueueFull(work)) => self.refuse(match *work {
-                // The error is tied to the client's frame, so that neither or both survive this router's loss.
+                // Send the error under the guard of the client's frame, so that the frame is never acked while its error is lost with this
+                // router.
                 Work::Inbound(arrived) => {
                     Work::Inbound(RoutedStanza { guard: arrived.guard.remove_from_lane(), ..arrived })
                 }

@@ -73,7 +73,8 @@ impl ShardLeader {
         self.departures.0.lock().insert(key, true);
     }
 
-    /// Handles departures left by an earlier leader or applied late, and removes the finished ones from the state.
+    /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes those whose contacts
+    /// have been notified from the replicated state.
     pub fn sweep_departed(self: &Arc<Self>) {
         let departed: Vec<_> =
             self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());

@@ -76,7 +76,7 @@ impl ShardLeader {
         });
     }
 
-    /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. `false`: the leadership has ended.
+    /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. Returns `false` if the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
         let Some(backlogged) = self.delivery.deliver(targets, stanza, guard) else { return false };
         if self.router.inspection.tap.is_active() {

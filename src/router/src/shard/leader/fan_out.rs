@@ -3,9 +3,9 @@
 //! A broadcast goes once to each shard, and from there once to each connection manager. A session gets it directly if
 //! its account is idle and its filters allow that. Otherwise it becomes an event of the account.
 //!
-//! A broadcast may wait for a leaderless shard while its source gets a new leader. Late messages are recognised by
-//! their ids. Late presence may be out of date, so the source is probed instead. A join sequence is delivered anyway,
-//! because the client waits for it.
+//! While a broadcast waits for a leaderless shard, the sending room's shard may get a new leader. Such delayed messages are recognised by
+//! their ids. Delayed presence may be out of date, so the room is probed instead. The response to a join is delivered anyway, because the
+//! client waits for it.
 
 use std::sync::Arc;
 
@@ -106,9 +106,10 @@ impl ShardLeader {
         self.state.read(|state| recipients.iter().map(|recipient| targets(state, recipient)).collect())
     }
 
-    /// Whether a stanza may go straight to an account's sessions: it overtakes nothing, and no module has to see it.
+    /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and no module has to see
+    /// it.
     fn may_bypass(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
-        // A notification for a slow client counts against its sender's share.
+        // A notification for a slow client goes through the queue, where its sender's share of the outbox is checked.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
         if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {
             return false;
@@ -126,8 +127,8 @@ impl ShardLeader {
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 
-    /// The sender of a presence or join sequence that comes from an earlier leader of its source, and may be out of
-    /// date (P3).
+    /// Returns the sender of a presence or join response if an earlier leader of the sender's shard sent it, so that it may be out of date
+    /// (P3).
     fn stale_sender<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
         let may_be_stale = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);

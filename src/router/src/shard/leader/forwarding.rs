@@ -40,8 +40,8 @@ impl ShardLeader {
             | Work::Register { manager, request, .. } => {
                 self.router.redirect(self.shard, &manager, request);
             }
-            // The next leader finds the session departed and tells its contacts. Shared messages stay with the other
-            // sessions.
+            // The next leader finds the ended session in the replicated state and notifies its contacts. Messages that other sessions also
+            // hold are not forwarded.
             Work::SessionDeparted { undelivered, .. } => {
                 let is_message = |it: &Unconfirmed| matches!(it.stanza.kind, StanzaType::Message(_));
                 for Unconfirmed { stanza, guard, other_holders } in undelivered.into_iter().filter(is_message) {
@@ -93,7 +93,7 @@ impl ShardLeader {
             }
             // Dropping the reply channel reports the failure to the administrator.
             Work::Administer { .. } => "administer",
-            // The next sweep retries a lost session. The others are never refused.
+            // The next sweep retries the end of a lost session. No other event is ever refused.
             _ => "session",
         });
     }
@@ -102,9 +102,9 @@ impl ShardLeader {
     pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<Unconfirmed>) {
         let Some(session) = self.state.session(key) else { return };
         let mut to_probe = BTreeSet::new();
-        // A push without `from` is dropped. The client gets the change when it next reads the roster.
+        // A roster push has no `from`, and is dropped. The client gets the change when it next reads the roster.
         for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
-            // A copy is made again when its message is retransmitted.
+            // A carbon copy is not requeued, because it is made again when its original is retransmitted.
             let is_welcome = stanza.flags.has(Flags::JOIN_RESPONSE);
             if guard.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
                 self.router.requeue_unconfirmed(self.shard, stanza, guard);

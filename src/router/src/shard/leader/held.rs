@@ -1,4 +1,4 @@
-//! Stanzas that wait for a plug-in's decision, outside their account's queue.
+//! Holds stanzas outside their account's queue while a plug-in inspects them.
 //!
 //! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas to the same bare
 //! JID wait behind it (P3), and so does the end of its session. The managers' windows bound their number.
@@ -14,25 +14,25 @@ use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 
 use super::{ShardLeader, Work, run_inline};
 
-/// By sender and recipient, the token that is cancelled when their newest held stanza is released.
+/// Maps each sender and recipient to a token that is cancelled when their newest stanza under inspection is released.
 type LastHeld = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
 
 #[derive(Default)]
 pub(super) struct HeldStanzas {
-    /// The number of senders in `last_held`, so that other traffic takes no lock.
+    /// The number of senders in `release_tokens`, so that other traffic takes no lock.
     senders: AtomicUsize,
     last_held: Mutex<LastHeld>,
 }
 
 impl HeldStanzas {
-    /// The tokens of the held stanzas that `stanza` must wait for. With `None`, those of all the sender's held stanzas.
+    /// The release tokens of the earlier stanzas that `stanza` must wait for. With `None`, returns all of the sender's tokens.
     fn predecessors(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
         if self.senders.load(Ordering::Acquire) == 0 {
             return Vec::new();
         }
         let last_held = self.last_held.lock();
         let Some(last_held) = last_held.get(sender) else { return Vec::new() };
-        // Going offline leaves all rooms.
+        // Unavailable presence without `to` leaves all rooms, so it waits for the stanzas to every recipient.
         let is_leaving = |it: &&Envelope| it.to.is_none() && it.kind == StanzaType::Presence(PresenceType::Unavailable);
         match stanza.filter(|it| !is_leaving(it)) {
             Some(stanza) => last_held.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
@@ -64,7 +64,7 @@ impl HeldStanzas {
 
 impl ShardLeader {
     /// Calls `proceed` with the plug-ins' decision on a stanza that enters the cluster. The call is immediate, unless a plug-in inspects
-    /// the stanza or an earlier one is still held.
+    /// the stanza or is still inspecting an earlier one.
     pub fn inspect(
         self: &Arc<Self>,
         sender: &Jid,
@@ -81,7 +81,7 @@ impl ShardLeader {
         self.hold(sender.clone(), to, predecessors, pending, proceed);
     }
 
-    /// Submits a session's end behind its held stanzas.
+    /// Submits a session's end once the plug-ins have decided on all its earlier stanzas.
     pub fn submit_after_held(self: &Arc<Self>, sender: &Jid, work: Work) {
         match self.held.predecessors(sender, None) {
             ahead if ahead.is_empty() => self.submit_or_refuse(sender, work),

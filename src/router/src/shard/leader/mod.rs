@@ -10,9 +10,9 @@
 //! | `process`, `ports` | event handlers, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
-//! | `shares` | refusals for senders who flood a session; the limit on an account's outboxes |
+//! | `outbox_limits` | refusals for senders who flood a session; the limit on an account's outboxes |
 //! | `peer_calls` | stanzas from other servers and components |
-//! | `held` | stanzas that wait for a plug-in |
+//! | `inspections` | stanzas that wait for a plug-in |
 //! | `forwarding` | forwarding events to the next leader |
 
 mod arrivals;
@@ -141,7 +141,7 @@ impl ShardLeader {
         });
     }
 
-    /// The quorum is lost, so events wait. If that lasts, inbound stanzas go back to their lanes.
+    /// Suspends event processing, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go back to their lanes.
     pub fn suspend(self: &Arc<Self>) {
         self.queues.set_phase(Phase::Suspended);
         let leader = self.clone();
@@ -162,7 +162,7 @@ impl ShardLeader {
         self.queues.phase().is_suspended() && !self.lifecycle.is_transferring.load(Ordering::Relaxed)
     }
 
-    /// The quorum is back, so events run again. Managers get a new grace period.
+    /// Resumes event processing, because the quorum is back. Restarts the managers' grace period.
     pub fn resume(self: &Arc<Self>) {
         *self.lifecycle.quorum_since.lock() = clock::instant();
         self.set_phase(Phase::Active);

@@ -17,10 +17,10 @@ use super::{ShardLeader, Work};
 
 const _: () = assert!(FLUSH_PAGE_MAX as usize <= OFFLINE_IDS_MAX);
 
-/// Accounts per query.
+/// The most accounts in one query for offline messages.
 const ACCOUNTS_PER_QUERY: usize = 1_024;
 
-/// The accounts whose flush has to wait. Both sets are bounded by the replicated state.
+/// The accounts whose flush of offline messages waits for the database or for a resumption. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct DeferredFlushes {
     until_store_is_back: Mutex<BTreeSet<BareJid>>,
@@ -33,7 +33,7 @@ impl ShardLeader {
         self.offline.until_client_is_back.lock().contains(account)
     }
 
-    /// Looks for unfinished flushes when a leadership begins.
+    /// Flushes the offline messages of all available accounts when a leadership begins, in case the previous leader did not finish.
     pub fn flush_all_offline(self: &Arc<Self>) {
         let mut recipients: Vec<BareJid> = self.state.read(|state| {
             let recipients = state.all().filter(|record| record.session.accepts_messages());
@@ -64,7 +64,7 @@ impl ShardLeader {
         if is_new {
             tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         }
-        // One task serves all accounts.
+        // One task waits for the database on behalf of all deferred accounts.
         if is_first {
             let leader = self.clone();
             self.spawn(async move {

@@ -58,7 +58,7 @@ impl ShardLeader {
         }
     }
 
-    /// Routes a batch, and replies when all of it is complete.
+    /// Routes a batch of stanzas from another server or a component, and replies when all of them are processed.
     fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Batch) {
         let (done, completion) = oneshot::channel();
         let (guard, engine) = (AckGuard::of_peer(self, done), self.router.engine().clone());

@@ -1,4 +1,4 @@
-//! The engine's ports on a shard's leader, for one event.
+//! Implements the engine's port traits (clock, sessions, routing, store) on a shard's leader, for the duration of one event.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -51,7 +51,7 @@ pub struct ShardPorts<'a> {
     /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
     frame: Option<IngressId>,
     parts: AtomicU32,
-    /// Where the event's stanza entered the cluster.
+    /// The id of the frame with which the event's stanza entered the cluster.
     ingress: Option<IngressId>,
     /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
     is_stored: AtomicBool,
@@ -243,7 +243,7 @@ impl RoutingPorts for ShardPorts<'_> {
         match class {
             _ if self.has_successor.load(Ordering::Relaxed) => {}
             DeliveryClass::BestEffort => router.route_best_effort(stanza),
-            // The sender retransmits until the guard is done. The recipient's shard tells the classes apart by the stanza.
+            // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
                 router.route(RoutedStanza { stanza, ingress: self.next_part(), guard: self.guard.clone_for_routing() });
@@ -337,7 +337,7 @@ impl OfflinePorts for ShardPorts<'_> {
                 }
                 let ports = ShardPorts::new(&leader);
                 let sessions = ports.receiving_sessions(&account);
-                // A new session may be faster.
+                // Flush at once if the sessions have changed, because a new session may read faster.
                 if sessions.is_empty() || sessions != sessions_before {
                     break;
                 }

@@ -30,7 +30,7 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
         Work::Outbound { ingress, stanza, guard } => process_outbound(leader, account, ingress, stanza, guard).await,
         Work::Inbound(arrived) => process_inbound(leader, account, arrived).await,
         Work::Stored(durable) => writes::process_completed_write(leader, account, *durable).await,
-        // Boxed, because an event's future is as large as the largest, and is moved for every message.
+        // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for every message.
         other => Box::pin(process_other(leader, account, other)).await,
     }
 }
@@ -198,7 +198,7 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, arriv
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
     if dedup_id.is_some_and(|(dedup_key, sequence)| is_handled(leader, &account.jid, &stanza, dedup_key, sequence)) {
         leader.router.metrics.count_duplicate();
-        // The first copy's guard may be lost by now.
+        // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
             None => {
@@ -231,7 +231,8 @@ fn is_handled(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, dedup_
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
-/// Whether a stanza is presence to an entity. It is never stored, even if its effects wait behind stored messages.
+/// Whether a stanza is presence to an entity such as a room. Such presence is never stored, even if its effects wait behind stored
+/// messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
     is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
@@ -245,13 +246,13 @@ fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingr
         StanzaType::Presence(_) if stanza.is_ephemeral() => {
             leader.failover.window.recent.hash_key((&stanza.from, &stanza.to, session))
         }
-        // A retransmitted frame may produce different parts.
+        // The key includes the stanza's kind, because a retransmitted frame may produce different stanzas.
         kind => leader.failover.window.recent.hash_key((account, session, sequence, part, kind)),
     }
 }
 
-/// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. `None`: the
-/// proposal failed.
+/// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. Returns `None` if the proposal
+/// failed.
 async fn bind(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
@@ -386,7 +387,7 @@ async fn reroute_undelivered(
 ) {
     for Unconfirmed { stanza, guard, other_holders } in undelivered {
         let ports = ShardPorts::for_stanza(leader, &guard, None);
-        // A cut-off leader may forward the same stanza.
+        // Flag the stanza as a possible duplicate, because a partitioned earlier leader may forward it too.
         let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
         leader.router.engine().undelivered(account, returned, &ports).await;
         match ports.finish() {
@@ -399,7 +400,7 @@ async fn reroute_undelivered(
     }
 }
 
-/// In-band registration before authentication (XEP-0077).
+/// Handles an in-band registration request before authentication (XEP-0077).
 async fn register(
     leader: &Arc<ShardLeader>,
     account: &mut Account,

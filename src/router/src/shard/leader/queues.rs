@@ -22,7 +22,8 @@ use vesta_xmpp::{BareJid, Jid};
 
 use super::Work;
 
-/// One sender's share of an account's queue (P7), for events that [may be refused](Work::may_be_refused). The queue takes twice as many.
+/// The most events that [may be refused](Work::may_be_refused) which one sender can have in an account's queue (P7). All senders together
+/// can have twice as many.
 pub const QUEUED_MAX: usize = 4_096;
 
 /// How many accounts without sessions keep their caches, so that not every offline message needs a query.
@@ -128,8 +129,8 @@ impl Queues {
         PushOutcome::Queued
     }
 
-    /// The next event for the account's runner. With `None` the runner is done, and the caches stay if they are in use
-    /// or `keep` says so.
+    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's caches are kept if
+    /// they are in use or `keep` returns `true`.
     pub fn next(
         &self,
         jid: &BareJid,
@@ -245,8 +246,8 @@ impl AccountQueue {
         !self.running && self.queued.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
-    /// Whether a party may queue another event. It may use half of the capacity that other parties leave free. The account's own events
-    /// count as one party.
+    /// Whether a sender (`party`) may queue another event. It may use half of the capacity that other parties leave free. The account's own
+    /// events count as one party.
     fn has_room_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&Work| match (work.sender(), &party) {
             (Some(sender), Some(party)) => is_of_party(sender, party),
@@ -453,7 +454,7 @@ mod tests {
         }
         assert!(queues.next(&juliet(), &mut account, || true).is_none());
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Forward(_)));
-        assert_eq!(queues.set_phase(Phase::Active).len(), 1, "the rest was held");
+        assert_eq!(queues.set_phase(Phase::Active).len(), 1, "the other events stayed queued");
         assert!(queues.set_phase(Phase::SuspendedTooLong).is_empty());
         assert_eq!(queues.phase(), Phase::Active, "the quorum returned before the timeout");
     }

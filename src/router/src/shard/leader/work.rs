@@ -49,7 +49,7 @@ pub enum Work {
         details: Box<vesta_wire::attach::StreamDetails>,
         trace: Trace,
     },
-    /// The second step of a login.
+    /// The second step of a login: the account's leader admits a client whose credentials have been verified.
     Admit {
         manager: Arc<ManagerHandle>,
         request: RequestId,
@@ -84,7 +84,7 @@ pub enum Work {
         epoch: Epoch,
         error: StreamError,
     },
-    /// A session has departed. Its contacts are told, and its undelivered stanzas are rerouted.
+    /// A session has ended. Its contacts are notified, and its undelivered stanzas are rerouted.
     SessionDeparted {
         session: Arc<Session>,
         undelivered: Vec<Unconfirmed>,

@@ -19,7 +19,7 @@ use vesta_xmpp::BareJid;
 use super::{ShardLeader, ShardPorts, Work};
 use crate::routing::{AckGuard, RoutedStanza};
 
-/// A completed write.
+/// A finished write to the message store, with the work that continues after it.
 #[derive(Debug)]
 pub struct CompletedWrite {
     pub stored: WriteContinuation,
@@ -36,7 +36,7 @@ impl CompletedWrite {
     }
 }
 
-/// The channel for completed writes, whose task starts with the first write, and the state of fencing.
+/// A leader's state for writes to the store. The task that receives completions starts with the first write.
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<CompletedWrite>)>>,

@@ -20,7 +20,7 @@ pub enum Command {
         at: Timestamp,
         /// The new session's number is above this one, which earlier generations may have used.
         min_session: u64,
-        /// The session's login slot. Empty leaves it unset.
+        /// The value for the session's login slot. If it is empty, the slot stays unset.
         login: Bytes,
     },
     MakeResumable {
@@ -57,14 +57,14 @@ pub enum Command {
         pending_entries: Vec<StoredId>,
         /// The resumption's checkpoint, saved as [`Resumption::resumed_from`].
         checkpoint: Bytes,
-        /// The session's login slot. Empty leaves it as it is.
+        /// The value for the session's login slot. If it is empty, the slot is unchanged.
         login: Bytes,
     },
-    /// Ends a session, which is then departed.
+    /// Ends a session. It stays in the state as [`Departed`] until its contacts have been notified.
     End {
         key: SessionKey,
     },
-    /// Removes departed sessions whose contacts have been told.
+    /// Removes ended sessions whose contacts have been notified.
     ForgetDeparted {
         keys: Vec<SessionKey>,
     },
@@ -94,7 +94,7 @@ pub enum Command {
 pub enum Outcome {
     Bound {
         session: SessionKey,
-        /// The session that had the resource, and has departed.
+        /// The session that had the resource before, and has been ended.
         replaced: Option<SessionKey>,
     },
     Resumed {
@@ -108,7 +108,7 @@ pub enum Outcome {
     Unknown,
 }
 
-/// A change to a session's pending entries.
+/// A change to the list of stored messages that must be redelivered to a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redelivery {
     pub key: SessionKey,
@@ -130,6 +130,6 @@ pub struct Unacked {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
     pub key: SessionKey,
-    /// Its announcement and unacked stanzas, as [`vesta_wire::attach::ToRouter::to_bytes`] writes them.
+    /// The session's `Announce` and `Restore` frames, as [`vesta_wire::attach::ToRouter::to_bytes`] writes them.
     pub frames: Vec<Bytes>,
 }

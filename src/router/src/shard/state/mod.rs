@@ -31,7 +31,8 @@ pub use entities::{Entities, split_into_chunks};
 pub use replicated::{Replicated, ShardMachine, term_of};
 pub use window::WindowStart;
 
-/// The only slot that protocol 5 knows. It has no value, and keeps its encoding as a flag so that those routers can read it.
+/// The only session slot that protocol version 5 knows. It has no value, and is still encoded as a flag so that routers of that version can
+/// read it.
 pub const FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
 /// The most sessions per account. A further one is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
@@ -59,9 +60,9 @@ pub struct Resumption {
     /// When the session was detached, by the wall clock. `None` while it is attached. The hibernation timeout counts from this time,
     /// whereas each leader times the resumption timeout with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
-    /// The stored messages that only a leader may hold for the session, oldest first.
+    /// The ids of the stored messages that a new leader must redeliver, in case no manager has them. Oldest first.
     pub pending_entries: Vec<StoredId>,
-    /// The encoded unstored messages that only a leader may hold for the session, oldest first.
+    /// The encoded unstored messages that a new leader must redeliver, in case no manager has them. Oldest first.
     pub unacked: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,

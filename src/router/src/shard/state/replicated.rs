@@ -55,7 +55,7 @@ impl Replicated {
         self.group.read(|machine| reader(&machine.0))
     }
 
-    /// The leadership's number across all generations.
+    /// The leadership's term, extended with its generation so that it rises across quorum recoveries too.
     pub fn term(&self) -> Term {
         term_of(self.fence.generation, self.fence.term)
     }

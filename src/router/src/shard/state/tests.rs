@@ -80,13 +80,13 @@ fn detached_session_stays_bound_and_resumes_in_the_next_epoch() {
     state.apply(Command::Detach { key: session, at: Timestamp(5) });
     state.apply(Command::Detach { key: session, at: Timestamp(9) });
     let detached = state.record(session).and_then(Record::detached).and_then(|it| it.detached_at);
-    assert_eq!(detached, Some(Timestamp(5)), "the first loss counts");
+    assert_eq!(detached, Some(Timestamp(5)), "a repeated Detach keeps the first time");
 
     let next = SessionKey { epoch: 2, ..session };
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
     assert!(state.record(next).is_some_and(|record| record.detached().is_none()));
     assert_eq!(state.managers().collect::<Vec<_>>(), [(&manager("cm-2"), 1)]);
-    assert_eq!(state.apply(Command::End { key: session }), Outcome::Unknown, "the old stream ends nothing");
+    assert_eq!(state.apply(Command::End { key: session }), Outcome::Unknown, "the old epoch cannot end the session");
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn ended_session_is_kept_as_departed_until_removed() {
     assert!(state.is_empty());
     assert_eq!(state.managers().count(), 0);
     assert_eq!(state.accounts.len(), 0);
-    assert_eq!(state.apply(Command::End { key: session }), Outcome::Ended, "again");
+    assert_eq!(state.apply(Command::End { key: session }), Outcome::Ended, "End is idempotent");
     let departed = state.departed(session).expect("kept");
     assert!(departed.record.session.interested && !departed.replaced);
     let account = departed.record.session.jid.to_bare();

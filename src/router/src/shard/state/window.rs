@@ -20,7 +20,7 @@ impl WindowStart {
         }
     }
 
-    /// No recently stored message has an id before this. `None` if unknown.
+    /// The start of the window: no recently stored message has an id with an earlier timestamp. `None` if it is unknown.
     pub fn since(&self) -> Option<Timestamp> {
         (self.newest > Timestamp(0)).then_some(self.older.min(self.newest))
     }

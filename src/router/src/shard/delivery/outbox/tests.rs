@@ -24,7 +24,7 @@ fn send_all(outbox: &mut Outbox) -> Vec<(u64, String)> {
 fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
     let mut outbox = Outbox::fresh();
     for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("room");
+        outbox.push(message(id), 0).expect("the outbox has capacity");
     }
     assert_eq!(send_all(&mut outbox), [(1, "a".into()), (2, "b".into()), (3, "c".into())]);
     outbox.confirm(Sequence(2));
@@ -36,7 +36,7 @@ fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
 fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
     let mut outbox = Outbox::fresh();
     for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("room");
+        outbox.push(message(id), 0).expect("the outbox has capacity");
     }
     send_all(&mut outbox);
     outbox.resynchronise(Sequence(1), Sequence(1));
@@ -47,7 +47,7 @@ fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
 fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
     let mut outbox = Outbox::fresh();
     for id in ["a", "b", "c"] {
-        outbox.push(message(id), 0).expect("room");
+        outbox.push(message(id), 0).expect("the outbox has capacity");
     }
     send_all(&mut outbox);
     outbox.resynchronise(Sequence(2), Sequence(1));
@@ -58,7 +58,7 @@ fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
 #[test]
 fn new_leader_continues_from_the_managers_last_sequence_number() {
     let mut outbox = Outbox::inherited();
-    outbox.push(message("a"), 0).expect("room");
+    outbox.push(message("a"), 0).expect("the outbox has capacity");
     assert!(!outbox.has_unsent());
     outbox.resynchronise(Sequence(41), Sequence(40));
     assert_eq!(send_all(&mut outbox), [(42, "a".into())]);
@@ -67,7 +67,7 @@ fn new_leader_continues_from_the_managers_last_sequence_number() {
 #[test]
 fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
     let mut outbox = Outbox::inherited();
-    outbox.push(message("e"), 0).expect("room");
+    outbox.push(message("e"), 0).expect("the outbox has capacity");
     outbox.resynchronise(Sequence(14), Sequence(10));
     assert!(outbox.is_incomplete());
     assert_eq!(outbox.progress(), None, "progress is unknown while unacked stanzas are missing");
@@ -95,7 +95,7 @@ fn restored_stanza_is_assumed_to_have_no_other_recipients() {
 #[test]
 fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
     let mut outbox = Outbox::fresh();
-    outbox.push(message("a"), 0).expect("room");
+    outbox.push(message("a"), 0).expect("the outbox has capacity");
     assert!(outbox.next_unsent().is_some());
     outbox.unsend();
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
@@ -104,7 +104,7 @@ fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
 #[test]
 fn ack_for_an_unsent_stanza_is_ignored() {
     let mut outbox = Outbox::fresh();
-    outbox.push(message("a"), 0).expect("room");
+    outbox.push(message("a"), 0).expect("the outbox has capacity");
     outbox.confirm(Sequence(9));
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
@@ -114,7 +114,7 @@ fn ack_for_an_unsent_stanza_is_ignored() {
 fn stored_messages_count_as_received_up_to_the_clients_position() {
     let mut outbox = Outbox::fresh();
     for logged in [10, 20, 30] {
-        outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("room");
+        outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("the outbox has capacity");
     }
     send_all(&mut outbox);
     assert_eq!(outbox.delivered_entries(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
@@ -126,11 +126,11 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
 fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
     let mut outbox = Outbox::fresh();
     for _ in 0..STANZAS_MAX {
-        outbox.push(message("a"), 0).expect("room");
+        outbox.push(message("a"), 0).expect("the outbox has capacity");
     }
     assert_eq!(outbox.push(message("b"), 0), Err(Full));
     for _ in 0..STANZAS_WITH_BULK_MAX {
-        outbox.push_over_limit(message("c"), 0).expect("room until the session has ended");
+        outbox.push_over_limit(message("c"), 0).expect("the hard limit is not reached yet");
     }
     assert_eq!(outbox.push_over_limit(message("d"), 0), Err(Full));
     assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + STANZAS_WITH_BULK_MAX);
@@ -147,25 +147,25 @@ fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
     for bulk in [Arc::new(offline), Arc::new(occupant)] {
         let mut outbox = Outbox::fresh();
         for _ in 0..STANZAS_WITH_BULK_MAX - STANZAS_MAX {
-            outbox.push(bulk.clone(), 0).expect("room");
+            outbox.push(bulk.clone(), 0).expect("the outbox has capacity");
         }
         for _ in 0..STANZAS_MAX {
-            outbox.push(message("b"), 0).expect("room");
+            outbox.push(message("b"), 0).expect("the outbox has capacity");
         }
         assert_eq!(outbox.push(bulk, 0), Err(Full));
         assert_eq!(outbox.push(message("b"), 0), Err(Full));
         // Acked stanzas free their space.
         send_all(&mut outbox);
         outbox.confirm(Sequence((STANZAS_WITH_BULK_MAX - 1) as u64));
-        outbox.push(message("b"), 0).expect("room");
+        outbox.push(message("b"), 0).expect("the outbox has capacity");
     }
 }
 
 #[test]
 fn into_unreceived_returns_only_unsent_stanzas() {
     let mut outbox = Outbox::fresh();
-    outbox.push(message("a"), 0).expect("room");
-    outbox.push(message("b"), 0).expect("room");
+    outbox.push(message("a"), 0).expect("the outbox has capacity");
+    outbox.push(message("b"), 0).expect("the outbox has capacity");
     outbox.next_unsent();
     assert_eq!(envelopes(outbox.into_unreceived()), [message("b")]);
 }

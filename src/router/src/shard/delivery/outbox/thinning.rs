@@ -29,7 +29,7 @@ pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
 enum Importance {
     Needed,
     Superseded,
-    /// A room message, with the number of newer ones of its kind from its room.
+    /// A room message. `newer_count` is the number of newer messages from the same room with the same `is_archived`.
     Ranked {
         newer: usize,
         is_archived: bool,
@@ -132,8 +132,8 @@ impl Outbox {
         }
     }
 
-    /// The sent stanzas for a checkpoint of at most `bytes_max`, with placeholders for those that matter least. `None`: the messages
-    /// to the account alone are larger.
+    /// The sent stanzas for a checkpoint of at most `bytes_max` bytes, with placeholders for the least important ones. `None` if even the
+    /// messages to the account exceed that size.
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 2] = [
             |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),

@@ -20,7 +20,7 @@ use messages::{
 
 use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
 
-/// Undecodable bytes: a bug, or a node that is too old.
+/// The error for bytes that cannot be decoded, because of a bug or because this node is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a shard's Raft log has an entry that this version cannot read: {0}")]
 pub struct CodecError(String);
@@ -385,7 +385,7 @@ mod tests {
     fn every_outcome_and_the_shard_state_round_trip_through_the_codec() {
         let mut state = ShardState::default();
         let mut outcomes: Vec<_> = commands().into_iter().map(|command| state.apply(command)).collect();
-        let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first one binds") };
+        let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first command is Bind") };
         let rebind = Command::Bind { login: Bytes::new(), jid, manager, stream: StreamId(6), at, min_session: 0 };
         outcomes.push(state.apply(rebind));
         outcomes.push(state.apply(Command::End { key: SessionKey { number: 2, epoch: 1 } }));
