@@ -59,7 +59,8 @@ impl Router {
         self.led_shards().iter().flat_map(|leader| leader.peers.statuses()).collect()
     }
 
-    /// Connects to a queue's peer now, if this router leads the queue and it has no stream.
+    /// Connects at once to the server or component of an outbound queue, if this router leads the queue's shard and the queue has no
+    /// stream.
     pub fn dial_peer(&self, queue: &BareJid) {
         if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shards())) {
             leader.federation().dial(queue);

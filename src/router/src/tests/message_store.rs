@@ -19,8 +19,8 @@ fn stored_count(world: &World, account: &BareJid) -> usize {
     world.store.stored_messages(account).len()
 }
 
-/// P1: the frame waits for the sender's and the recipient's entries. Unstored stanzas of other sessions are delivered meanwhile, while
-/// those of the same session stay behind it.
+/// P1: the frame is accepted only when the message is stored for both the sender and the recipient. Unstored stanzas of other sessions are
+/// delivered meanwhile, while those of the same session stay behind it.
 #[tokio::test(start_paused = true)]
 async fn a_message_is_accepted_when_it_is_durable() {
     let world = World::three_routers().await;
@@ -115,7 +115,7 @@ async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let led = verona.active_shard_leader(shard(&recipient)).expect("it leads the shard");
+    let led = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
     manager.process_frames_during("another leader", hand_over_shard(verona.node(), &led)).await;
     ids[10..20].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     // Longer than the timeout for ending a leadership.
@@ -138,17 +138,17 @@ async fn pending_writes_are_not_reordered_when_their_router_regains_leadership()
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let led = verona.active_shard_leader(shard(&recipient)).expect("it leads the shard");
+    let led = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
     manager.process_frames_during("another leader", hand_over_shard(verona.node(), &led)).await;
     let other = manager.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
-    let led = world.router(other).active_shard_leader(shard(&recipient)).expect("it leads the shard");
+    let led = world.router(other).active_shard_leader(shard(&recipient)).expect("the router leads the shard");
     manager
         .process_frames_during(
             "the first leader",
             led.state.group.transfer_leadership(verona.node(), std::future::ready(())),
         )
         .await
-        .expect("it takes over");
+        .expect("the first router leads again");
     manager.wait_for_new_leader(shard(&recipient), other).await;
     ids[10..].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
@@ -164,9 +164,9 @@ async fn message_to_a_fenced_leader_waits_for_the_next_leader() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_manager(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let fence = verona.active_shard_leader(shard(&recipient)).expect("it leads the shard").state.fence;
+    let fence = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard").state.fence;
     let successor = Fence { term: fence.term + 1, ..fence };
-    world.store.log_state(successor, &recipient, 1).await.expect("it has a successor");
+    world.store.log_state(successor, &recipient, 1).await.expect("the store accepts the newer fence");
     let ids = ["log-1".to_owned(), "log-2".to_owned()];
     ids.iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.process_frames_until_idle(std::time::Duration::from_secs(3)).await;
@@ -228,7 +228,7 @@ async fn expired_archive_messages_are_pruned() {
     let sending = manager.bind_as(&sender, None).await;
     manager.send_xml(sending, &chat(&recipient, "log-new"));
     manager.wait_all_accepted(sending).await;
-    eventually("the old ones are gone", async {
+    eventually("the expired messages are pruned", async {
         while stored_count(&world, &recipient) > 1 {
             manager.process_frames_until_idle(std::time::Duration::from_millis(100)).await;
         }

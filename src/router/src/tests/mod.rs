@@ -17,7 +17,7 @@
 //! | `message_store` | stored messages, which are accepted when they are durable |
 //! | `unstored` | unstored messages, which are accepted when a second node has them |
 //! | `forwarding` | the order of frames from router to router |
-//! | [`simulation`] | everything together under a seed, with the real connection managers, checked by the ledger |
+//! | [`simulation`] | seeded fault injection with the real connection managers, checked against the clients' histories |
 //! | `rooms` | rooms whose leaders change while all occupants send messages |
 //! | `regressions` | scripted versions of failures that the simulation found |
 //! | `calls` | registration, administration and admission |

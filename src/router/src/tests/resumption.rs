@@ -119,7 +119,7 @@ async fn last_resumption_wins_and_earlier_streams_are_closed() {
     it.first.send_xml(it.session, &chat(&it.juliet, "a ghost"));
 
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let (session, _) = third.resume(&it.juliet, it.session.number, DIGEST, 1).await.expect("once more");
+    let (session, _) = third.resume(&it.juliet, it.session.number, DIGEST, 1).await.expect("the second resumption succeeds");
     assert_eq!(it.second.wait_closed(it.session).await, StreamCondition::Conflict);
     third.assert_no_stanzas(session).await;
     it.second.assert_no_stanzas(it.contact).await;
@@ -148,7 +148,7 @@ async fn later_of_two_concurrent_resumptions_wins() {
 }
 
 fn session_count(router: &Arc<crate::Router>, account: &BareJid) -> usize {
-    let leading = router.active_shard_leader(shard(account)).expect("it leads");
+    let leading = router.active_shard_leader(shard(account)).expect("the router leads the shard");
     leading.state.read(|state| state.records(account).count())
 }
 
@@ -172,10 +172,10 @@ async fn close_during_resumption(leader: &ShardLeader, manager: &mut Manager, se
 async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let mut it = ResumptionFixture::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let leader = it.world.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("it leads");
+    let leader = it.world.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("the router leads the shard");
     // Her message to Romeo can't be forwarded for a while.
     let padua = it.world.router(ROUTER_NAMES[1]);
-    let suspended = padua.active_shard_leader(it.contact.shard).expect("it leads");
+    let suspended = padua.active_shard_leader(it.contact.shard).expect("the router leads the shard");
     set_active(&padua, &suspended, false);
     let romeo = it.second.jid(it.contact).to_bare();
     it.first.send_xml(it.session, &chat(&romeo, "1"));
@@ -195,10 +195,10 @@ async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
 #[tokio::test(start_paused = true)]
 async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     let ResumptionFixture { world, mut first, mut second, juliet, session, contact } = ResumptionFixture::new().await;
-    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("the router leads the shard");
     // Her message to Romeo can't be forwarded for a while.
     let padua = world.router(ROUTER_NAMES[1]);
-    let suspended = padua.active_shard_leader(contact.shard).expect("it leads");
+    let suspended = padua.active_shard_leader(contact.shard).expect("the router leads the shard");
     set_active(&padua, &suspended, false);
     first.send_xml(session, &chat(&second.jid(contact).to_bare(), "1"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
@@ -219,7 +219,7 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
 #[tokio::test(start_paused = true)]
 async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     let ResumptionFixture { world, mut first, mut second, juliet, session, contact } = ResumptionFixture::new().await;
-    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("the router leads the shard");
     // Her message does not become durable before the resumption times out.
     world.store.hold();
     first.send_xml(session, &chat(&second.jid(contact).to_bare(), "log-1"));
@@ -375,7 +375,7 @@ async fn detached_session_resumes_after_its_leader_is_killed() {
 async fn resumption_succeeds_when_the_leader_is_killed_before_answering() {
     let ResumptionFixture { world, mut second, juliet, session, .. } = ResumptionFixture::with_unacked_messages().await;
     world.network.set_slow_link("cm-2", ROUTER_NAMES[0]);
-    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("it leads");
+    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("the router leads the shard");
     let killing = async {
         while leader.state.session(SessionKey { number: session.number, epoch: 2 }).is_none() {
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -30,7 +30,7 @@ struct RoomFixture {
 }
 
 impl RoomFixture {
-    /// Sets up a room that Verona leads. The occupants' accounts are spread over all three routers.
+    /// Sets up a room whose shard the first router, Verona, leads. The occupants' accounts are spread over all three routers.
     async fn new() -> Self {
         let modules: Vec<Arc<dyn vesta_engine::module::Module>> =
             vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))];
@@ -240,7 +240,7 @@ async fn room_messages_wait_for_leaderless_occupant_shards() {
     let xml = format!("<message type='groupchat' id='0-{sent}' to='{}'><body>!</body></message>", fixture.room);
     fixture.managers[*at].send_xml(*session, &xml);
     *sent += 1;
-    eventually("the speaker is answered", async {
+    eventually("the sender's message is accepted", async {
         while fixture.unaccepted() > 0 {
             fixture.settle().await;
         }
@@ -264,7 +264,7 @@ async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     fixture.world.network.partition(ROUTER_NAMES[0]);
     leaderships.iter().for_each(|leading| set_active(&padua, leading, true));
     fixture.set_show(0, "dnd");
-    eventually("the next leader says it", async {
+    eventually("the next leader broadcasts the presence", async {
         while fixture.unaccepted() > 0 {
             fixture.settle().await;
         }
@@ -297,7 +297,7 @@ async fn room_message_crosses_each_link_once() {
     fixture.settle().await;
     // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
     // managers.
-    let leader = |shard| fixture.world.leader(shard).expect("every shard is led");
+    let leader = |shard| fixture.world.leader(shard).expect("every shard has a leader");
     let links: HashSet<_> = fixture.occupants.iter().map(|(at, session, _)| (leader(session.shard), *at)).collect();
     let mut routers: HashSet<_> = links.iter().map(|(router, _)| *router).collect();
     routers.remove(leader(shard(&fixture.room)));
@@ -347,8 +347,8 @@ async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
         configure(&mut manager, session, room, &field).await;
     }
     world.kill(ROUTER_NAMES[0]);
-    world.start(ROUTER_NAMES[0]).await.expect("it starts again");
-    eventually("the room has gone", async {
+    world.start(ROUTER_NAMES[0]).await.expect("the router restarts");
+    eventually("the temporary room is destroyed", async {
         while world.store.account_exists(&coven).await != Ok(false) {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -404,7 +404,7 @@ async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     let account = fixture.managers[at].jid(session).to_bare();
     fixture.managers[at].enable_resumption(session, DIGEST).await;
     let mut third = Manager::attach(&fixture.world, "cm-3").await;
-    third.resume(&account, session.number, DIGEST, 0).await.expect("it is there");
+    third.resume(&account, session.number, DIGEST, 0).await.expect("the session is resumable");
     third.set_drop_deliveries(true);
     fixture.send_from_all(1);
     tokio::join!(fixture.settle(), third.process_frames_until_idle(Duration::from_secs(1)));

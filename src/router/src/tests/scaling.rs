@@ -21,7 +21,7 @@ use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaState};
 /// The state of `meta` on one of the running routers.
 fn meta_state(world: &World) -> MetaState {
     let routers = world.live_routers();
-    routers[0].meta().expect("it is in the cluster").read(|machine| machine.0.clone())
+    routers[0].meta().expect("the router is in the cluster").read(|machine| machine.0.clone())
 }
 
 fn assert_balanced(world: &World, routers: usize) {
@@ -36,7 +36,7 @@ fn assert_balanced(world: &World, routers: usize) {
 /// An account in the given shard.
 fn account_in_shard(wanted: u32) -> BareJid {
     let mut accounts = (0..).map(|it| BareJid::parse(&format!("user{it}@example.com")).expect("a JID"));
-    accounts.find(|account| shard(account) == ShardId(wanted)).expect("one of them")
+    accounts.find(|account| shard(account) == ShardId(wanted)).expect("an account in that shard")
 }
 
 /// P1, P2, P3, P5: rebalancing is invisible to clients.
@@ -51,21 +51,21 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
     };
     for name in EXTRA_ROUTERS {
         send_next(&mut manager);
-        world.start(name).await.expect("it joins");
+        world.start(name).await.expect("the router joins");
         send_next(&mut manager);
     }
-    manager.process_frames_during("everything is spread", world.settled()).await;
+    manager.process_frames_during("the shards are rebalanced", world.settled()).await;
     assert_balanced(&world, 5);
     for name in [ROUTER_NAMES[0], EXTRA_ROUTERS[1]] {
         send_next(&mut manager);
         assert_eq!(world.run_cluster_command(decommission(name)).await, Ok(Outcome::Done));
         let leaving = world.router(name);
-        manager.process_frames_during("it is let go", leaving.cancel.cancelled()).await;
+        manager.process_frames_during("the router is removed", leaving.cancel.cancelled()).await;
         assert!(leaving.is_removed());
         world.kill(name);
         send_next(&mut manager);
     }
-    manager.process_frames_during("everything is spread again", world.settled()).await;
+    manager.process_frames_during("the shards are rebalanced again", world.settled()).await;
     assert_balanced(&world, 3);
     let ids: Vec<_> = (1..=sent).map(|id| id.to_string()).collect();
     assert_eq!(manager.next_ids(recipient_session, ids.len()).await, ids);
@@ -78,16 +78,16 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
 async fn router_rediscovers_a_leader_without_an_election() {
     let world = World::three_routers().await;
     for name in EXTRA_ROUTERS {
-        world.start(name).await.expect("it joins");
+        world.start(name).await.expect("the router joins");
     }
-    eventually("everything is spread", world.settled()).await;
+    eventually("the shards are rebalanced", world.settled()).await;
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = world.router(ROUTER_NAMES[0]);
     let remote_shard =
-        (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("it does not hold all");
+        (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("the router lacks a replica of some shard");
     let leader = router.leader(remote_shard);
-    router.forget_leader(leader.node.expect("it is known"));
+    router.forget_leader(leader.node.expect("the leader is known"));
     assert!(!world.is_settled());
     eventually("the leader is known again", world.settled()).await;
     assert_eq!(router.leader(remote_shard), leader);
@@ -100,8 +100,8 @@ async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
     let cluster = meta_state(&world).cluster();
     let before = world.router(ROUTER_NAMES[0]).node();
     world.kill(ROUTER_NAMES[0]);
-    world.start(ROUTER_NAMES[0]).await.expect("it joins");
-    eventually("everything is in its place", world.settled()).await;
+    world.start(ROUTER_NAMES[0]).await.expect("the router joins");
+    eventually("the cluster has settled", world.settled()).await;
     let state = meta_state(&world);
     assert_eq!(state.cluster(), cluster);
     assert!(state.was_removed(before) && world.router(ROUTER_NAMES[0]).node() > before);
@@ -134,16 +134,16 @@ async fn router_with_a_false_membership_claim_is_refused() {
 async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
     let world = World::three_routers().await;
     assert_eq!(world.run_cluster_command(ClusterCommand::Resize { size: Some(2) }).await, Ok(Outcome::Done));
-    eventually("one is let go", async {
+    eventually("one router is removed", async {
         while world.live_routers().len() > 2 {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     })
     .await;
-    eventually("everything is in its place", world.settled()).await;
+    eventually("the cluster has settled", world.settled()).await;
     assert_balanced(&world, 2);
     let joining = tokio::time::timeout(Duration::from_secs(60), world.start(EXTRA_ROUTERS[0])).await;
-    assert!(joining.is_err(), "it waits: {joining:?}");
+    assert!(joining.is_err(), "the extra router is not admitted: {joining:?}");
 }
 
 /// P1, P2, P3, P5: the shards recover from the state of one surviving voter. Clients notice only a delay.
@@ -151,9 +151,9 @@ async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
 async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let world = World::three_routers().await;
     for name in EXTRA_ROUTERS {
-        world.start(name).await.expect("it joins");
+        world.start(name).await.expect("the router joins");
     }
-    eventually("everything is spread", world.settled()).await;
+    eventually("the shards are rebalanced", world.settled()).await;
     let before = meta_state(&world);
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
     world.subscribe_mutually(&sender, &recipient).await;
@@ -171,7 +171,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
     names.iter().for_each(|name| world.kill(name));
     manager.send_xml(sending, &chat(&recipient, "meanwhile"));
-    manager.process_frames_during("everything is in its place", world.settled()).await;
+    manager.process_frames_during("the cluster has settled", world.settled()).await;
     let after = meta_state(&world);
     let generation = |state: &MetaState| state.placement(ShardId(0)).expect("a shard").generation;
     assert!(generation(&after) > generation(&before));
@@ -193,8 +193,8 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let world = World::three_routers().await;
-    world.start(EXTRA_ROUTERS[0]).await.expect("it joins");
-    eventually("everything is spread", world.settled()).await;
+    world.start(EXTRA_ROUTERS[0]).await.expect("the router joins");
+    eventually("the shards are rebalanced", world.settled()).await;
     let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
     world.subscribe_mutually(&juliet, &romeo).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -235,11 +235,11 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
         }
         tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         world.crash(survivor);
-        manager.process_frames_during("it is back", world.start(survivor)).await.expect("it is a member");
-        manager.process_frames_during("everything is in its place", world.settled()).await;
+        manager.process_frames_during("the router restarts", world.start(survivor)).await.expect("the router rejoins");
+        manager.process_frames_during("the cluster has settled", world.settled()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
-        assert_eq!(manager.close_condition(recipient_session), None, "started again after {delay_ms} ms");
+        assert_eq!(manager.close_condition(recipient_session), None, "restarted after {delay_ms} ms");
         let id = delay_ms.to_string();
         manager.send_xml(sender_session, &chat(&recipient, &id));
         manager.receive_until(recipient_session, |stanza| stanza.id.as_deref() == Some(id.as_str())).await;
@@ -256,7 +256,7 @@ async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
             recover_shard(&world, ShardId(0), world.router(ROUTER_NAMES[1]).node()).await;
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         }
-        manager.process_frames_during("everything is in its place", world.settled()).await;
+        manager.process_frames_during("the cluster has settled", world.settled()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "recovered again after {delay_ms} ms");
@@ -272,12 +272,12 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     const SLOW_FOR: Duration = Duration::from_secs(40);
     let UserPair { world, mut manager, recipient_session, .. } = cluster_with_disks().await;
     let leads_meta = |name: &str| world.router(name).meta().is_some_and(|meta| meta.is_leader_now());
-    let name = ROUTER_NAMES.into_iter().find(|name| !leads_meta(name)).expect("one of them leads it");
+    let name = ROUTER_NAMES.into_iter().find(|name| !leads_meta(name)).expect("a router does not lead `meta`");
     let router = world.router(name);
     let group = || router.group(ShardId(0)).map(|group| group.id());
     let before = group();
     recover_shard(&world, ShardId(0), router.node()).await;
-    eventually("the new group is there", async {
+    eventually("the new Raft group exists", async {
         while group().is_none() || group() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -286,7 +286,7 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     world.disk(name).set_sync_latency(Some(SYNC_DELAY));
     manager.process_frames_during("some time has passed", tokio::time::sleep(SLOW_FOR)).await;
     world.disk(name).set_sync_latency(None);
-    manager.process_frames_during("everything is in its place", world.settled()).await;
+    manager.process_frames_during("the cluster has settled", world.settled()).await;
     // Longer than the timeout for unannounced sessions.
     manager.process_frames_until_idle(Duration::from_secs(45)).await;
     assert_eq!(manager.close_condition(recipient_session), None);
@@ -310,7 +310,7 @@ async fn recover_shard(world: &World, shard: ShardId, on: NodeId) {
 async fn commit_to_meta(world: &World, command: &MetaCommand) {
     for router in world.live_routers() {
         // Only the leader of `meta` succeeds.
-        if propose(router.meta().expect("it is in the cluster"), command).await.is_ok() {
+        if propose(router.meta().expect("the router is in the cluster"), command).await.is_ok() {
             return;
         }
     }

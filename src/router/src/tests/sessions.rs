@@ -160,7 +160,7 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
-    let leader = |session: SessionId| world.router(VERONA).active_shard_leader(session.shard).expect("it leads");
+    let leader = |session: SessionId| world.router(VERONA).active_shard_leader(session.shard).expect("the router leads the shard");
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
     manager.close_stream(leaving);
     manager.wait_all_accepted(leaving).await;
@@ -183,7 +183,7 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let verona = world.router(VERONA);
-    let guard = first_frame_guard(&verona.active_shard_leader(sending.shard).expect("it leads"), sending);
+    let guard = first_frame_guard(&verona.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
     let private_message =
@@ -201,7 +201,7 @@ async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let accounts = world.accounts_at(VERONA).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let verona = world.router(VERONA);
-    let leaders = [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("it leads"));
+    let leaders = [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
     let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
@@ -232,14 +232,14 @@ async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notif
     assert_eq!(lost.wait_closed(session).await, StreamCondition::Reset);
 }
 
-/// The sweep reads the replicated state, where a session appears before its manager knows of it.
+/// The periodic sweep for lost sessions reads the replicated state, where a session appears before its manager knows of it.
 #[tokio::test(start_paused = true)]
 async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
     let leading = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
-    let record = leading.state.read(|state| state.all().next().cloned()).expect("it is bound");
+    let record = leading.state.read(|state| state.all().next().cloned()).expect("the session is bound");
     let key = record.session.key;
     let swept =
         Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, reported_by: None };
@@ -315,7 +315,7 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
     manager.assert_no_stanzas(contact).await;
-    assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "and then it is forgotten");
+    assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "the ended session is then removed from the state");
 }
 
 /// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices the first end. The
@@ -359,7 +359,7 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
             other_holders,
         }
     });
-    let ended = leading.state.session(key).expect("it is bound");
+    let ended = leading.state.session(key).expect("the session is bound");
     leading.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });
     let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
     assert_eq!(manager.receive_until(session, is_message).await.id.as_deref(), Some("its own"));

@@ -24,10 +24,10 @@ async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failove
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         set_up().await;
     second.withhold_receipts();
-    first.send_xml(sender_session, &chat(&recipient, "has come"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["has come"]);
+    first.send_xml(sender_session, &chat(&recipient, "delivered"));
+    assert_eq!(second.next_ids(recipient_session, 1).await, ["delivered"]);
     second.set_drop_deliveries(true);
-    first.send_xml(sender_session, &chat(&recipient, "has not"));
+    first.send_xml(sender_session, &chat(&recipient, "dropped"));
     tokio::join!(second.process_frames_until_idle(ONE_SECOND), first.process_frames_until_idle(ONE_SECOND));
     assert_eq!(first.unaccepted(sender_session), 2, "the leader has a receipt for neither message");
 
@@ -36,7 +36,7 @@ async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failove
     second.set_drop_deliveries(false);
     second.release_receipts();
     let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
-    assert_eq!(ids, ["has not"]);
+    assert_eq!(ids, ["dropped"]);
     second.assert_no_stanzas(recipient_session).await;
 }
 
@@ -69,10 +69,10 @@ async fn message_acked_after_losing_the_recipient_manager_survives_leader_failur
     assert_eq!(replicated_unacked_count(&world, recipient_session), 3);
 
     world.kill(RECIPIENT_LEADER);
-    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("it is there");
+    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
     assert_eq!(first.next_ids(session, 3).await, ["1", "log-2", "3"]);
     first.assert_no_stanzas(session).await;
-    eventually("the shard forgets what a manager has", async {
+    eventually("the shard drops the replicated messages that a manager has received", async {
         while replicated_unacked_count(&world, session) > 0 {
             first.process_frames_until_idle(ONE_SECOND).await;
         }
@@ -88,7 +88,7 @@ async fn message_in_transit_during_resumption_on_another_manager_survives_failov
     first.send_xml(sender_session, &chat(&recipient, "1"));
     tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     first.set_drop_deliveries(true);
-    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("it is there");
+    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
 
     world.kill(RECIPIENT_LEADER);
     first.wait_for_new_leader(session.shard, RECIPIENT_LEADER).await;

@@ -85,7 +85,7 @@ pub(super) struct Network {
     muted: Mutex<HashSet<String>>,
     /// Per node, the token that ends its links when it is partitioned.
     link_tokens: Mutex<HashMap<String, CancellationToken>>,
-    /// A planted bug that makes old epochs indistinguishable from new ones.
+    /// Set to plant the bug `EpochNotChecked`: frames from old session epochs then look like current ones.
     pub(super) epochs: OnceLock<Arc<Epochs>>,
     /// The Raft entries that routers have acked to each other.
     pub(super) acked_entries: AckedEntries,
@@ -132,7 +132,7 @@ impl Network {
         self.muted.lock().insert(name.to_owned());
     }
 
-    /// Ends the one-way partition started by `mute`.
+    /// Ends the one-way partition started by `drop_outgoing`.
     pub(super) fn unmute(&self, name: &str) {
         self.muted.lock().remove(name);
     }
@@ -408,7 +408,7 @@ impl World {
         let joining = names.iter().map(|name| world.start(name));
         let joined: Result<Vec<()>, _> = futures_util::future::join_all(joining).await.into_iter().collect();
         joined.expect("all routers join");
-        eventually("every shard is in its place", world.settled()).await;
+        eventually("the cluster has settled", world.settled()).await;
         world
     }
 
@@ -594,7 +594,7 @@ impl World {
                 found.push(account);
             }
         }
-        assert!(!found.is_empty(), "{router} leads nothing");
+        assert!(!found.is_empty(), "{router} leads no shard");
         found
     }
 

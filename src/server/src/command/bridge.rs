@@ -16,7 +16,7 @@ use crate::{signals, telemetry};
 /// The options of `vesta bridge`.
 #[derive(Debug, Args)]
 pub struct BridgeArguments {
-    /// The other network.
+    /// The network to bridge to.
     #[arg(value_parser = ["irc", "mqtt", "matrix"])]
     protocol: String,
     /// Configuration file, with the bridges' tables.

@@ -31,7 +31,7 @@ pub enum CertificatesAction {
     /// Create a certificate and key for one node (NAME.pem, NAME.key) or for all nodes of a role (ROLE.pem, ROLE.key). Also copies
     /// authority.pem to the output directory.
     Issue {
-        /// The holder's role.
+        /// The role that the certificate grants.
         #[arg(long)]
         role: RoleArgument,
         /// The node's name. Without it, any number of nodes with the role can share the certificate.

@@ -213,7 +213,7 @@ pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Un
     match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
-            output::note("vesta: no answer yet, the server may be waiting for another one or for its database");
+            output::note("vesta: no response yet; the server may be waiting for another node or its database");
             answer.await
         }
     }
@@ -260,7 +260,7 @@ async fn trace(options: &Options, account: &str, duration: Duration) -> Result<(
 }
 
 async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), Failure> {
-    /// Rows per request.
+    /// The number of accounts fetched per request.
     const PAGE_SIZE: u32 = 1_000;
     let mut after: Option<BareJid> = None;
     loop {
@@ -297,7 +297,7 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
         }
         SessionAction::Close { jid: address } => {
             let address =
-                Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is no address: {error}")))?;
+                Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
             run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource })
                 .await?;
@@ -312,7 +312,7 @@ pub(super) fn ask_password() -> Result<Secret, Failure> {
     let unreadable = |reason| Failure::Io { what: "the password can't be read".into(), reason };
     if std::io::stdin().is_terminal() {
         let first = rpassword::prompt_password("Password: ").map_err(unreadable)?;
-        let second = rpassword::prompt_password("Once more: ").map_err(unreadable)?;
+        let second = rpassword::prompt_password("Repeat the password: ").map_err(unreadable)?;
         if first != second {
             return Err(Failure::Usage("the two passwords differ; nothing was changed".into()));
         }
@@ -322,7 +322,7 @@ pub(super) fn ask_password() -> Result<Secret, Failure> {
     std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;
     let password = line.trim_end_matches(['\n', '\r']);
     if password.is_empty() {
-        return Err(Failure::Usage("a password is wanted as a line on standard input".into()));
+        return Err(Failure::Usage("expected a password on standard input".into()));
     }
     Ok(Secret::from(password))
 }

@@ -41,7 +41,7 @@ impl Database {
             compose::make_directory(data)?;
         }
         let entries = database.runtime.block_on(async {
-            // This waits for long migrations, which opening the store does not.
+            // Migrate explicitly first: unlike opening the store, this call waits for long migrations.
             compose::migrate(&database.settings, data).await?;
             let store = database.store.insert(compose::open_store(&database.settings, data, true).await?);
             store.ping().await?;

@@ -23,7 +23,7 @@ pub struct ExportArguments {
     /// Export only this domain.
     #[arg(long)]
     domain: Option<String>,
-    /// Write the form that this server reads.
+    /// The server that will import the export.
     #[arg(long = "for", value_name = "SERVER")]
     reader: Option<Reader>,
     #[command(flatten)]

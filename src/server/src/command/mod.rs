@@ -62,7 +62,7 @@ enum Action {
     /// Print or check the configuration.
     #[command(subcommand)]
     Config(config::ConfigAction),
-    /// Check the surroundings of a deployment.
+    /// Check a deployment's DNS records.
     #[command(subcommand)]
     Check(check::CheckAction),
     /// Create the certificates for mutual TLS between nodes.
@@ -130,7 +130,7 @@ pub enum Failure {
     /// The server returned an error.
     #[error(transparent)]
     Administration(#[from] vesta_wire::administration::AdministrationError),
-    /// The server refuses a command of the registry.
+    /// The server refused an administration command.
     #[error(transparent)]
     Refused(#[from] vesta_admin::Error),
     /// The server does not answer.
@@ -148,7 +148,7 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// Prints the failure to standard error. It takes one line, unless a parser has laid out its report on the operator's own input.
+    /// Prints the failure to standard error as one line. A parser's multi-line report on the operator's own input keeps its layout.
     pub(crate) fn print(&self) {
         let has_layout = match self {
             Failure::Config(_) | Failure::Compose(ComposeError::Config(_)) => true,
@@ -177,7 +177,7 @@ impl Failure {
 }
 
 impl Command {
-    /// The whole command line, with the commands of the registry.
+    /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of administration commands.
     pub fn interface() -> clap::Command {
         Self::command().name("vesta").mut_subcommand("ctl", registry::add_commands)
     }
@@ -238,5 +238,5 @@ fn runtime(threads: u16) -> Result<tokio::runtime::Runtime, Failure> {
     if threads > 0 {
         builder.worker_threads(threads.into());
     }
-    builder.enable_all().build().map_err(|reason| Failure::Io { what: "no runtime can be made".into(), reason })
+    builder.enable_all().build().map_err(|reason| Failure::Io { what: "cannot start the async runtime".into(), reason })
 }

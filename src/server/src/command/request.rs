@@ -1,4 +1,4 @@
-//! Calls the registry's commands for the subcommands that have arguments and output of their own.
+//! Sends administration commands to the server, for the hand-written `vesta ctl` subcommands.
 
 use serde_json::{Value, json};
 use vesta_admin::grpc::Request;
@@ -23,7 +23,7 @@ pub(super) async fn send(
         .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
 }
 
-/// Runs a command with a JSON object.
+/// Runs an administration command with a JSON object as its input, and returns its result.
 pub(super) async fn call(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
     // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
     let is_refusal = |error: &Error| error.detail.split(':').next().and_then(Condition::from_name).is_some();
@@ -33,7 +33,7 @@ pub(super) async fn call(server: &AdministrationClient, name: &str, input: Value
     })
 }
 
-/// The items of all pages of a list.
+/// Runs a list command, and returns the items of all its pages.
 pub(super) async fn list(server: &AdministrationClient, name: &str, mut input: Value) -> Result<Vec<Value>, Failure> {
     let mut items = Vec::new();
     if command(name)?.input("limit").is_some() {

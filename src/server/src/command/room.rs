@@ -95,7 +95,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                 Err(Failure::Refused(Error { kind: ErrorKind::Conflict, detail }))
                     if detail.ends_with("exists already") =>
                 {
-                    return Err(Failure::Usage(format!("{} is there already", parse_address(room)?)));
+                    return Err(Failure::Usage(format!("{} already exists", parse_address(room)?)));
                 }
                 outcome => drop(outcome?),
             }

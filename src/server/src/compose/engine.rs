@@ -33,7 +33,7 @@ impl EngineBuilder {
     /// Builds the engine at start-up, from the configuration file without run-time settings.
     ///
     /// # Errors
-    /// As [`EngineBuilder::build`], or the file gives an address two owners.
+    /// As [`EngineBuilder::build`], or two hosts, services or components in the file claim the same address.
     pub fn build_initial(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
         let engine = self.build(settings)?;
         check_collisions(settings, &engine)?;
@@ -92,7 +92,7 @@ impl EngineBuilder {
     }
 }
 
-/// Checks that the configuration file gives each address one owner, without reading any secret.
+/// Checks that no two hosts, services or components in the configuration file share an address. Reads no secret.
 ///
 /// # Errors
 /// Two hosts, services or components claim the same address.

@@ -41,7 +41,7 @@ pub enum ComposeError {
     /// A key that this role needs is missing or invalid for the role.
     #[error("{key}: {reason}")]
     Setting {
-        /// The key.
+        /// The configuration key.
         key: &'static str,
         /// The problem and its remedy.
         reason: String,
@@ -60,7 +60,7 @@ pub enum ComposeError {
     /// A listener cannot bind its address.
     #[error("{key}: cannot listen on {address}: {reason}")]
     Listen {
-        /// The key.
+        /// The configuration key.
         key: &'static str,
         /// The network address.
         address: String,
@@ -95,8 +95,8 @@ pub enum ComposeError {
 pub enum Roles {
     /// Everything in one process.
     All,
-    /// Holds clients' connections.
+    /// Only the connection manager, which holds clients' connections.
     ConnectionManager,
-    /// Leads shards.
+    /// Only the session router, which leads shards and routes stanzas.
     SessionRouter,
 }

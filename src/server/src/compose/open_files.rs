@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files kept free for health checks, links, the database and logs.
+/// The number of file descriptors reserved for health checks, links, the database and logs.
 const RESERVED_FILES: u64 = 256;
 /// Linux's default ceiling, for a process whose hard limit is "unlimited".
 const DEFAULT_HARD_LIMIT: u64 = 1 << 20;

@@ -14,7 +14,7 @@ use super::router::RunningRouter;
 
 const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Adds the checks `replicas`, `leaders` and `database`.
+/// Adds a router's readiness checks: `replicas`, `leaders` and `database`.
 pub fn watch_router(health: &Health, parts: &RunningRouter) {
     let router = parts.router.clone();
     health.set("replicas", move || router.not_ready_reason());
@@ -44,7 +44,7 @@ pub fn watch_router(health: &Health, parts: &RunningRouter) {
     health.set("database", move || problem.lock().clone());
 }
 
-/// Adds the check `clients`.
+/// Adds the connection manager's readiness check, `clients`.
 pub fn watch_manager(health: &Health, manager: &Handle, synchronized: CancellationToken) {
     let is_ready = manager.readiness();
     health.set("clients", move || {

@@ -58,7 +58,7 @@ pub fn uses_sqlite(settings: &Settings) -> Result<bool, ComposeError> {
 /// Applies the missing migrations to the configured database.
 ///
 /// # Errors
-/// The database is unavailable or refuses.
+/// The database is unavailable, or rejects a migration.
 pub async fn migrate(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     if let Some((url, options)) = postgres_options(settings)? {
         return Ok(SqlStore::migrate_postgres(&url, &options).await?);

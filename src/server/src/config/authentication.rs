@@ -134,7 +134,7 @@ impl Authentication {
             (
                 "authentication.require_channel_binding",
                 self.require_channel_binding && cannot_bind,
-                "only \"internal\" and \"certificate\" can bind to the channel",
+                "only \"internal\" and \"certificate\" support channel binding",
             ),
         ];
         if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {

@@ -58,7 +58,7 @@ impl TryFrom<BTreeMap<String, toml::Value>> for Headers {
     fn try_from(entries: BTreeMap<String, toml::Value>) -> Result<Self, String> {
         let header = |(name, value): (String, toml::Value)| {
             let key = name.parse::<AsciiMetadataKey>();
-            let key = key.map_err(|_| format!("{name:?} can't be the name of a header"))?;
+            let key = key.map_err(|_| format!("{name:?} is not a valid header name"))?;
             let value = value.as_str().and_then(|text| AsciiMetadataValue::try_from(text).ok());
             let mut value =
                 value.ok_or_else(|| format!("the value of the header {name:?} must be one line of text"))?;

@@ -53,7 +53,7 @@ pub enum ConfigError {
     /// A value is invalid or conflicts with another.
     #[error("{key}: {reason}")]
     Invalid {
-        /// The key.
+        /// The configuration key.
         key: &'static str,
         /// The problem and its remedy.
         reason: String,
@@ -208,13 +208,13 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         let prepared = vesta_xmpp::jid::prepare_domain(&host.domain).map(std::borrow::Cow::into_owned);
         host.domain = match prepared {
             Ok(domain) => domain,
-            Err(error) => return invalid("hosts.domain", format!("{:?} is no domain: {error}", host.domain)),
+            Err(error) => return invalid("hosts.domain", format!("{:?} is not a domain: {error}", host.domain)),
         };
         if !seen.insert(host.domain.clone()) {
-            return invalid("hosts.domain", format!("{} is there twice", host.domain));
+            return invalid("hosts.domain", format!("{} is listed twice", host.domain));
         }
         if host.certificate.is_some() != host.key.is_some() {
-            let text = format!("{}: `certificate` and `key` are needed both, or neither", host.domain);
+            let text = format!("{}: set both `certificate` and `key`, or neither", host.domain);
             return invalid("hosts.certificate", text);
         }
         let upload = modules_of(&settings.modules, host)?.upload;
@@ -242,7 +242,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     }
     settings.console.validate()?;
     if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
-        return invalid("cluster.shards", format!("1 to {SHARDS_MAX} are possible, 64 is a good number"));
+        return invalid("cluster.shards", format!("must be 1 to {SHARDS_MAX}; 64 is recommended"));
     }
     if settings.limits.login_attempts < 2 {
         return invalid("limits.login_attempts", "at least 2 (RFC 6120 §6.4.5)".into());
@@ -261,7 +261,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         ("limits.stanzas_per_second", settings.limits.stanzas_per_second),
     ] {
         if !(rate.is_finite() && rate > 0.0) {
-            return invalid(key, format!("{rate} is no rate: a number above 0 is needed"));
+            return invalid(key, format!("the rate must be above 0, not {rate}"));
         }
     }
     Ok(settings)
@@ -474,7 +474,7 @@ mod tests {
             ("VESTA_REDIS_PORT_6379_TCP_PROTO", "tcp"),
         ];
         assert_eq!(load_text("", &links), Ok(Settings::default()));
-        assert!(load_text("", &[("VESTA_PORT", "5222")]).is_err(), "a person has set this one");
+        assert!(load_text("", &[("VESTA_PORT", "5222")]).is_err(), "a plain port number is not a Kubernetes service link");
     }
 
     #[test]

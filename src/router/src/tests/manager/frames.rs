@@ -100,7 +100,7 @@ impl Manager {
         let ids: Vec<_> = self.sessions.keys().copied().filter(|id| predicate(*id)).collect();
         for id in ids {
             let term = self.term(id.shard);
-            let session = self.sessions.get_mut(&id).expect("it was there");
+            let session = self.sessions.get_mut(&id).expect("the session exists");
             session.announced = Some(term);
             self.announcements += 1;
             let announce = ToRouter::Announce {
@@ -120,8 +120,8 @@ impl Manager {
         }
     }
 
-    /// Announces a session whose bind or resume answer arrived after the news of the next leader. That leader knows all sessions except
-    /// this one.
+    /// Announces a session whose bind or resume response arrived after the manager had learned of the next leader. All other sessions were
+    /// announced to that leader already.
     pub(super) fn announce_if_leader_changed(&mut self, id: SessionId) {
         if self.sessions[&id].bound.term < self.term(id.shard) {
             self.announce_where(|it| it == id);
@@ -167,7 +167,7 @@ impl Manager {
         }
     }
 
-    /// Whether a session's client has left, and its router has not accepted that frame yet.
+    /// Whether a session's client has closed its stream, and the router has not accepted the `Ended` frame yet.
     fn has_left(&self, id: SessionId) -> bool {
         self.sessions.get(&id).is_some_and(|session| matches!(session.window.back(), Some(Inbound::Ended(_))))
     }

@@ -54,7 +54,7 @@ async fn start_cluster(seed: u64, archives: Archives) -> World {
     world
 }
 
-/// Runs the clients' traffic through a seed's faults. Returns the violated invariants and the clients' history.
+/// Runs the clients' traffic while the seed's faults are injected. Returns the violated invariants and the clients' history.
 async fn run_with_faults(
     harness: &mut Harness<ChatUser>,
     seed: u64,

@@ -15,7 +15,7 @@ use super::visits::JoinState;
 const ARCHIVE_QUERY: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
 
-/// The run name that marks the simulation's messages.
+/// The tag in the body of every message that the simulation sends.
 pub(super) const RUN_NAME: &str = "simulation";
 
 /// A simulated user with its client and its recorded history.
@@ -135,7 +135,7 @@ impl ChatUser {
         let from = stanza.from.as_ref().and_then(|from| number_of(from.as_str()));
         match stanza.kind {
             StanzaType::Message(MessageType::Error) => {
-                let line = stanza.id.as_deref().and_then(Line::from_id).expect("an answer to a line");
+                let line = stanza.id.as_deref().and_then(Line::from_id).expect("an error's id names a sent message");
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.record(Event::Bounced(line));
             }

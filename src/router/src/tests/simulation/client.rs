@@ -180,7 +180,7 @@ impl Client {
     }
 
     fn write(&mut self, bytes: &[u8]) {
-        let stream = &mut self.connection.as_mut().expect("it is connected").stream;
+        let stream = &mut self.connection.as_mut().expect("the client is connected").stream;
         // Ignore write errors: the next read detects a connection that the manager has closed.
         let _written = unconstrained(stream.write_all(bytes)).now_or_never().expect("the pipe's buffer is not full");
     }
@@ -199,18 +199,18 @@ impl Client {
                     self.resumption.iter_mut().for_each(|resumption| resumption.handled += 1);
                     self.events.push_back(ClientEvent::Received(stanza));
                 }
-                Item::Element(element) => match Notice::read(&element).expect("the manager keeps to XEP-0198") {
+                Item::Element(element) => match Notice::read(&element).expect("the manager follows XEP-0198") {
                     Some(notice) => self.handle_notice(notice),
                     None => tracing::debug!(account = %self.account, ?element, "the stream ends"),
                 },
-                item => panic!("{} has read {item:?}", self.account),
+                item => panic!("{} received an unexpected item: {item:?}", self.account),
             }
         }
         self.events.pop_front()
     }
 
     fn negotiate(&mut self, event: Event) {
-        let negotiation = self.connection().negotiation.as_mut().expect("it is logging in");
+        let negotiation = self.connection().negotiation.as_mut().expect("the client is logging in");
         for action in negotiation.handle(event, &mut |bytes| bytes.fill(7)) {
             match action {
                 Action::Send(bytes) => self.write(&bytes),
@@ -232,7 +232,7 @@ impl Client {
                     std::mem::take(&mut self.unacked).into_iter().for_each(|stanza| self.send(stanza));
                 }
                 Action::Fail(failure) => {
-                    tracing::debug!(account = %self.account, %failure, "no login");
+                    tracing::debug!(account = %self.account, %failure, "login failed");
                     return self.drop_connection();
                 }
             }
@@ -248,12 +248,12 @@ impl Client {
             Notice::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
             // The client acks only when the test tells it to. A closing stream reports its count, even before `<enabled/>`.
             Notice::Request | Notice::Answer { .. } => {}
-            notice => panic!("{} was told {notice:?}", self.account),
+            notice => panic!("{} received an unexpected notice: {notice:?}", self.account),
         }
     }
 
     fn ack_up_to(&mut self, handled: u32) {
-        assert!(handled >= self.acked, "the count of {} goes back to {handled}", self.account);
+        assert!(handled >= self.acked, "the ack count of {} decreased to {handled}", self.account);
         for _ in std::mem::replace(&mut self.acked, handled)..handled {
             let stanza = self.unacked.pop_front().expect("the server acks only stanzas that were sent");
             self.events.push_back(ClientEvent::Acked(stanza));
@@ -261,13 +261,13 @@ impl Client {
     }
 
     fn connection(&mut self) -> &mut Connection {
-        self.connection.as_mut().expect("it is connected")
+        self.connection.as_mut().expect("the client is connected")
     }
 }
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (manager, is_ready, first) = (self.manager(), self.is_ready(), self.unacked.front());
-        write!(formatter, "{} at {manager:?}, up: {is_ready}, not counted from {first:?}", self.account)
+        write!(formatter, "{} at {manager:?}, ready: {is_ready}, first unacked stanza: {first:?}", self.account)
     }
 }

@@ -1,5 +1,5 @@
-//! A seeded simulation of everything except messages (P5). Clients subscribe and unsubscribe, change presence, send IQs, and log out and
-//! in, while routers fail or hand over leadership one at a time.
+//! A seeded simulation of subscriptions, presence and IQs (P5). Clients subscribe and unsubscribe, change presence, send IQs, and log out
+//! and in, while routers fail or hand over leadership one at a time.
 //!
 //! At the end, each request must have its answer, and each client must have the expected roster and show the last presence of exactly
 //! those contacts that it may see.
@@ -122,13 +122,13 @@ impl Subscriptions {
             if known != expected {
                 violations.push(RuleViolation::new(
                     "RosterTold",
-                    format!("{one} has {other} as {known:?}, and not as {expected:?}"),
+                    format!("{one}'s subscription to {other} is {known:?}, expected {expected:?}"),
                 ));
             } else if !self.sees_current_presence(users, one, other) {
                 let (seen, shown) = (user.contact_presence.get(&other), &users[other as usize].presence_id);
                 violations.push(RuleViolation::new(
                     "PresenceTold",
-                    format!("{one} has {other} as {expected:?}, sees {seen:?} of {shown}"),
+                    format!("{one} ({expected:?}) sees presence {seen:?} of {other}, whose latest is {shown}"),
                 ));
             }
         }

@@ -76,7 +76,7 @@ impl<P: SimulatedUser> Harness<P> {
     pub(super) fn with_resume_timeout(world: World, seed: u64, bug: Option<Bug>, resume_timeout: Duration) -> Self {
         let delay_rng = Mutex::new(Rng::new(seed, 4));
         let frame_delay = move || delay_rng.lock().frame_delay();
-        assert!(world.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the world is new");
+        assert!(world.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the frame delay is set only once");
         if let Some(bug) = bug {
             bug.plant(&world);
         }
@@ -166,7 +166,7 @@ impl<P: SimulatedUser> Harness<P> {
             .extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
         let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));
         violations
-            .extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} is taken for away"))));
+            .extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} still has a detached session"))));
         violations
     }
 

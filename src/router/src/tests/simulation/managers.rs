@@ -50,7 +50,7 @@ impl Managers {
         config.tls.reload_every = NEVER;
         config.resumption.timeout = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
-        self.handles.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("it starts")));
+        self.handles.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("the manager starts")));
     }
 
     /// The numbers of the managers that accept connections.
@@ -58,21 +58,21 @@ impl Managers {
         (0..self.handles.len()).filter(|number| self.handles[*number].is_some()).collect()
     }
 
-    /// A client's end of a new connection.
+    /// Opens a connection to a manager, and returns the client's end.
     pub(super) fn connect(&self, number: usize) -> DuplexStream {
-        self.handles[number].as_ref().expect("it runs").connect()
+        self.handles[number].as_ref().expect("the manager is running").connect()
     }
 
     /// Kills a manager and cuts it off from all routers. Its clients must stop reading.
     pub(super) fn kill(&mut self, number: usize) {
         self.network.partition(&manager_name(number));
-        self.stopping.spawn(self.handles[number].take().expect("it runs").shutdown());
+        self.stopping.spawn(self.handles[number].take().expect("the manager is running").shutdown());
     }
 
     /// Drains and stops a manager, as an operator would.
     pub(super) fn drain(&mut self, number: usize, timeout: Duration) {
         let timing = DrainTiming { timeout, delay: Duration::ZERO };
-        let (manager, network) = (self.handles[number].take().expect("it runs"), self.network.clone());
+        let (manager, network) = (self.handles[number].take().expect("the manager is running"), self.network.clone());
         self.stopping.spawn(async move {
             manager.drain(timing).await;
             network.partition(&manager_name(number));

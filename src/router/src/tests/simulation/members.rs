@@ -10,7 +10,7 @@ use vesta_wire::raft::{AppendReply, AppendRequest, GroupId, Vote};
 
 use super::runs::RuleViolation;
 
-/// The entries that members have acked to their leaders.
+/// The Raft log entries that followers have acked to their leaders.
 #[derive(Default)]
 pub(in crate::tests) struct AckedEntries {
     /// The last index that each member has acked, per leader vote.

@@ -8,7 +8,7 @@ pub(super) fn out_of_order(archive: &[Row], received: &[Line]) -> Vec<String> {
     let position_of = |line: &Line| archive.iter().position(|row| row.line.as_ref() == Ok(line));
     let positions: Vec<_> = received.iter().filter_map(|line| Some((position_of(line)?, line))).collect();
     let inversions = positions.windows(2).filter(|pair| pair[0].0 > pair[1].0);
-    inversions.map(|pair| format!("{:?} was heard behind {:?}", pair[1].1, pair[0].1)).collect()
+    inversions.map(|pair| format!("{:?} was received after {:?}", pair[1].1, pair[0].1)).collect()
 }
 
 #[cfg(test)]
@@ -20,7 +20,7 @@ mod tests {
         let [first, second, third] = [(1, 1), (2, 1), (1, 2)].map(|(from, sequence)| Line { from, to: 9, sequence });
         let archive = [first, second, third].map(|line| Row { id: String::new(), line: Ok(line) });
         assert_eq!(out_of_order(&archive, &[first, second, third]).len(), 0);
-        assert_eq!(out_of_order(&archive, &[first, third]).len(), 0, "it was away");
+        assert_eq!(out_of_order(&archive, &[first, third]).len(), 0, "a missed message is not out of order");
         assert_eq!(out_of_order(&archive, &[second, first, third]).len(), 1);
     }
 }

@@ -1,9 +1,9 @@
 //! A deterministic simulation of a cluster, driven by a seed.
 //!
-//! Three or five routers with their Raft groups and disks, two connection managers and chatting accounts run in one thread, on a clock
-//! that advances only when all tasks are idle. Routers crash, restart, stop and are partitioned. Links break, frames are delayed, the
-//! store stalls, and connections and managers are lost. Afterwards the cluster must recover, and the clients' histories are checked
-//! against the ledger's rules, which the tests with real processes also use. The same seed gives the same run.
+//! Three or five routers with their Raft groups and disks, two connection managers and chatting accounts run in one thread, on a clock that
+//! advances only when all tasks are idle. Routers crash, restart, stop and are partitioned. Links break, frames are delayed, the store
+//! stalls, and connections and managers are lost. Afterwards the cluster must recover, and the clients' histories are checked against the
+//! delivery rules in `vesta_tests::ledger`, which the tests with real processes also use. The same seed gives the same run.
 //!
 //! | file | subject |
 //! |---|---|
@@ -13,9 +13,9 @@
 //! | [`accounts`], [`rooms`], [`chat_user`] | two scenarios with messages, and their simulated user |
 //! | [`contacts`], [`roster_user`] | a scenario with subscriptions, presence and IQs, and its simulated user |
 //! | [`phones`] | a scenario with sessions that hibernate, and managers that die during hand-overs |
-//! | [`nemesis`] | fault injection behind the managers |
-//! | [`leaders`], [`members`] | checks of leadership and of followers' logs |
-//! | [`message_order`], [`occupants`], [`visits`] | checks of rooms: message order, occupancy, and joins and leaves |
+//! | [`nemesis`] | fault injection into routers, links, the database and the clock |
+//! | [`leaders`], [`log_durability`] | checks of leadership and of followers' logs |
+//! | [`message_order`], [`occupants`], [`join_state`] | checks of rooms: message order, occupancy, and joins and leaves |
 //! | [`bugs`], [`epochs`] | planted bugs that the simulation must find |
 //!
 //! `VESTA_SIMULATION_SEEDS=300..400 tests/run account_invariants --no-capture` runs other seeds. With `VESTA_SIMULATION_BUG=NoFence`, it

@@ -1,5 +1,5 @@
-//! Injects faults behind the connection managers. Two sequences of faults run concurrently, one for routers and one for their environment.
-//! Each fault heals by itself.
+//! Injects faults into the routers, their links, the database and the clock. Two sequences of faults run concurrently, one for routers and
+//! one for their environment. Each fault heals by itself.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -76,8 +76,8 @@ pub(super) const ROOM_FAULTS: FaultSets = [
     &[Fault::BreakLinks, Fault::StallStore, Fault::DelayStoreReplies, Fault::ClockJump],
 ];
 
-/// Faults under which stanzas other than messages are delivered too. Those are not stored, so they survive the loss of one node, but not
-/// of two.
+/// Faults that hit one node at a time, under which presence and IQs must be delivered too. Those stanzas are not stored, so they survive
+/// the loss of one node, but not of two.
 pub(super) const SINGLE_FAULTS: FaultSets = [
     &[
         Fault::Crash,
@@ -104,8 +104,8 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many stanzas should be sent during the faults.
 const STANZAS_TARGET: usize = 200;
 
-/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `act` repeatedly, each
-/// time after a random pause from `pauses`, in milliseconds.
+/// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `user_action` repeatedly,
+/// each time after a random pause from `pause_range_ms`.
 pub(super) async fn run_with_faults<P: SimulatedUser>(
     fault_sets: FaultSets,
     seed: u64,
@@ -146,7 +146,7 @@ async fn inject_faults(
         let fault = faults[rng.below(faults.len())];
         let router = routers[rng.below(routers.len())];
         injected.push(format!("{fault:?} {router}"));
-        tracing::info!(?fault, router, "strikes");
+        tracing::info!(?fault, router, "injecting a fault");
         inject(&world, fault, router, &mut rng).await;
     }
     injected
@@ -157,30 +157,30 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
         Fault::Crash => {
             world.crash(router);
             sleep(rng.milliseconds(1..10_000)).await;
-            world.start(router).await.expect("it is a member");
+            world.start(router).await.expect("the router rejoins");
         }
         Fault::Restart => {
             world.stop(router).await;
             sleep(rng.milliseconds(1..2_000)).await;
-            world.start(router).await.expect("it is a member");
+            world.start(router).await.expect("the router rejoins");
         }
         Fault::DoubleFailover => double_failover(world, router, rng).await,
         Fault::ReplaceDisk => {
             world.crash(router);
             world.disk(router).replace();
             sleep(rng.milliseconds(1..10_000)).await;
-            world.start(router).await.expect("it replaces its old node");
+            world.start(router).await.expect("the router replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
-            eventually("the new disk has everything", world.settled()).await;
+            eventually("the new disk has caught up", world.settled()).await;
         }
         Fault::TemporaryRouter => {
             world.disk(TEMPORARY_ROUTER).replace();
-            world.start(TEMPORARY_ROUTER).await.expect("it is admitted");
+            world.start(TEMPORARY_ROUTER).await.expect("the temporary router is admitted");
             sleep(rng.milliseconds(1..10_000)).await;
             while world.run_cluster_command(decommission(TEMPORARY_ROUTER)).await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
-            eventually("it is let go", world.router(TEMPORARY_ROUTER).cancel.cancelled()).await;
+            eventually("the temporary router is removed", world.router(TEMPORARY_ROUTER).cancel.cancelled()).await;
             world.kill(TEMPORARY_ROUTER);
         }
         Fault::Isolate => {
@@ -228,16 +228,16 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
         Some(shard) => timeout(ELECTION_TIMEOUT, successor(shard)).await.ok(),
         None => None,
     };
-    let Some(second) = second else { return world.start(first).await.expect("it is a member") };
+    let Some(second) = second else { return world.start(first).await.expect("the router rejoins") };
     // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
     let third =
-        world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("there are three");
+        world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("the cluster has a third router");
     world.network.partition(second);
     world.crash(third);
     sleep(rng.milliseconds(1..1_000)).await;
     let (one, other) = tokio::join!(world.start(first), world.start(third));
-    one.and(other).expect("both are members");
+    one.and(other).expect("both routers rejoin");
     sleep(rng.milliseconds(1..10_000)).await;
     world.network.heal(second);
 }

@@ -15,7 +15,7 @@ pub(super) struct OccupancyChange {
 /// ended.
 pub(super) fn unexpected_changes(seen: &[OccupancyChange], room: u32, allowed: &[u32]) -> Vec<String> {
     let unexpected = seen.iter().filter(|it| it.room == room && !allowed.contains(&it.user));
-    unexpected.map(|it| format!("{} was seen to {}", it.user, if it.is_join { "enter" } else { "leave" })).collect()
+    unexpected.map(|it| format!("{} was seen to {}", it.user, if it.is_join { "join" } else { "leave" })).collect()
 }
 
 /// Whether a user's last message to a room was refused. That message is sent after all faults have healed.
@@ -45,7 +45,7 @@ mod tests {
     fn occupant_counts_as_removed_if_its_last_message_is_refused() {
         let line = |to, sequence| Line { from: 1, to, sequence };
         let events = [Event::Sent(line(7, 1)), Event::Bounced(line(7, 1)), Event::Sent(line(7, 2))];
-        assert!(!is_last_message_refused(&events, 7), "it may have been too late for the first one");
+        assert!(!is_last_message_refused(&events, 7), "only the last message counts");
         assert!(is_last_message_refused(&events[..2], 7) && !is_last_message_refused(&events[..2], 8));
     }
 }

@@ -1,7 +1,7 @@
 //! Makes the operating system's randomness reproducible by overriding `getrandom` in this test binary. Hash maps, tokio and openraft seed
 //! themselves from it, so a run cannot be repeated otherwise. This works on Linux. Elsewhere runs still pass or fail, but are not
 //! reproducible.
-#![allow(unsafe_code, reason = "there is no other way to have a say in how libraries seed themselves")]
+#![allow(unsafe_code, reason = "overriding getrandom is the only way to control how libraries seed themselves")]
 
 use std::cell::Cell;
 use std::ffi::c_uint;

@@ -1,5 +1,5 @@
-//! A seeded simulation of phones with push notifications (P4). They sleep for longer than `clients.resume_timeout`, while routers and
-//! managers fail one at a time and managers die during hand-overs. Each phone must keep its first session.
+//! A seeded simulation of phones with push notifications (P4). They stay disconnected for longer than `clients.resume_timeout`, while
+//! routers and managers fail one at a time and managers die during hand-overs. Each phone must keep its first session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,7 +82,7 @@ impl Phones {
         let routers = world.permanent_routers();
         let router = routers[self.harness.rng.below(routers.len())];
         let (is_crash, mut fault) = (self.harness.rng.one_in(4), JoinSet::new());
-        tracing::info!(router, is_crash, "strikes");
+        tracing::info!(router, is_crash, "injecting a fault");
         fault.spawn(async move {
             // A manager may die just before the hand-over, too.
             sleep(Duration::from_millis(20)).await;
@@ -92,7 +92,7 @@ impl Phones {
                 world.stop(router).await
             }
             sleep(FAULT_INTERVAL).await;
-            world.start(router).await.expect("it is a member");
+            world.start(router).await.expect("the router rejoins");
         });
         if !is_crash {
             let end = Instant::now() + self.harness.rng.milliseconds(0..60);

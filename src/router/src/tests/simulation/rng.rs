@@ -8,7 +8,7 @@ use std::time::Duration;
 pub(super) struct Rng(u64);
 
 impl Rng {
-    /// Creates a generator. The same seed gives the same sequence, and each `part` of the run gets its own.
+    /// Creates a generator. The same seed gives the same sequence, and each `stream_id` gives a separate sequence.
     pub(super) fn new(seed: u64, part: u64) -> Self {
         let mut rng = Self(seed ^ part.wrapping_mul(0xd1b5_4a32_d192_ed03));
         rng.next_u64();

@@ -2,8 +2,8 @@
 //!
 //! Occupants receive acked messages once and in one order, and see no join or leave of a user whose session survives. An occupant that
 //! never loses its connection receives every message. One that was disconnected may miss messages if its shard's leader was lost as well,
-//! and finds them in the room's archive (`shard/outbox`). Meanwhile visitors join and leave, including in rooms that are created for each
-//! visit. The connection managers stay up: other scenarios cover their failure.
+//! and finds them in the room's archive instead. Meanwhile other users, the *visitors*, join and leave, including in rooms that are created
+//! for each visit. The connection managers stay up: other scenarios cover their failure.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -82,7 +82,7 @@ async fn join_all(harness: &mut Harness<ChatUser>) {
         (0..ROOMS).for_each(|room| join(&mut harness.users[at], room));
         harness.wait_until_acked().await;
     }
-    eventually("everybody sees everybody", async {
+    eventually("all occupants see each other", async {
         while harness.users.iter().any(|it| it.occupancy_changes.len() < ROOMS * OCCUPANTS) {
             harness.advance(Duration::from_millis(100)).await;
         }
@@ -216,7 +216,7 @@ fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &
     let moved = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
     broken.extend(moved.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
     if is_last_message_refused(&occupant.events, room) {
-        broken.push(RuleViolation::new("OccupantsStay", "it may not speak any more"));
+        broken.push(RuleViolation::new("OccupantsStay", "the room refused the occupant's last message"));
     }
     broken
 }

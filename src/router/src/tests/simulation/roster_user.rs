@@ -96,7 +96,7 @@ impl RosterUser {
     }
 
     fn send_xml(&mut self, xml: &str) {
-        tracing::debug!(talker = self.number, "says {xml}");
+        tracing::debug!(talker = self.number, "sent {xml}");
         self.client.send_xml(xml);
     }
 
@@ -108,7 +108,7 @@ impl RosterUser {
     fn handle_stanza(&mut self, stanza: &Envelope) {
         let from = stanza.from.as_ref().and_then(|from| number_of(from.as_str())).filter(|it| *it != self.number);
         let id = stanza.id.as_deref().unwrap_or_default().to_owned();
-        tracing::debug!(talker = self.number, from, id, "reads {:?} {:?}", stanza.kind, stanza.content);
+        tracing::debug!(talker = self.number, from, id, "received {:?} {:?}", stanza.kind, stanza.content);
         match (stanza.kind, from) {
             (StanzaType::Presence(PresenceType::Available), Some(from)) => drop(self.contact_presence.insert(from, id)),
             (StanzaType::Presence(PresenceType::Unavailable), Some(from)) => drop(self.contact_presence.remove(&from)),
@@ -119,7 +119,7 @@ impl RosterUser {
             (StanzaType::Iq(IqType::Get), _) => {
                 if let Some(id) = self.received_requests.replace(id) {
                     self.violations
-                        .push(RuleViolation::new("NothingDoubled", format!("{} was asked {id} twice", self.number)));
+                        .push(RuleViolation::new("NothingDoubled", format!("{} received request {id} twice", self.number)));
                 }
                 self.client.send(Envelope { from: None, ..stanza.result(None) });
             }

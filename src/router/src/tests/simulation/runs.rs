@@ -55,7 +55,7 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
-    /// Builds the outcome of a run that began at `start` and observed `seen`. Prints the violations.
+    /// Builds the outcome of a run that began at `start` and whose clients saw `observed`. Prints the violations.
     pub(super) fn new(
         seed: u64,
         start: Instant,
@@ -119,11 +119,11 @@ const CPU_SECONDS_MAX: u32 = 180;
 pub(super) fn run(test_name: &str, seed: u64, bug: Option<Bug>) -> Outcome {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -t {CPU_SECONDS_MAX} && exec \"$0\" \"$@\"")]);
-    command.arg(std::env::current_exe().expect("this test is a file"));
+    command.arg(std::env::current_exe().expect("the test binary has a path"));
     command.args([test_name, "--exact", "--ignored", "--nocapture"]).env(SEED_VARIABLE, seed.to_string());
     if let Some(bug) = bug {
         command.env(BUG_VARIABLE, format!("{bug:?}"));
     }
-    let output = command.output().expect("this test can be started again");
+    let output = command.output().expect("the test binary starts as a child process");
     Outcome::parse([output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat())
 }

@@ -42,7 +42,7 @@ impl JoinState {
     }
 }
 
-/// Whether `user` is in the room, according to its last join or leave in `seen`.
+/// Whether `user` is in the room, according to its last join or leave in `changes`.
 pub(super) fn is_present(seen: &[OccupancyChange], room: u32, user: u32) -> bool {
     seen.iter().rfind(|it| (it.room, it.user) == (room, user)).is_some_and(|it| it.is_join)
 }
@@ -64,6 +64,6 @@ mod tests {
         };
         assert_eq!(after("1", [&own, &subject]), JoinState::Joined);
         assert!(after("1", [&subject, &own]).is_waiting());
-        assert!(after("2", [&own, &subject]).is_waiting(), "that was for an earlier visit");
+        assert!(after("2", [&own, &subject]).is_waiting(), "the response belongs to an earlier join");
     }
 }

@@ -20,7 +20,8 @@ use super::url::Target;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Shorter than the connection manager's own timeout, so that a hung server causes an error here, and with it a reconnect.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
-/// After a network outage, TCP's backoff would keep an old connection silent for about as long again.
+/// Closes a connection whose data stays unacknowledged. After a network outage, TCP's backoff would otherwise keep it silent for about as
+/// long as the outage lasted.
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection to a Redis primary or a Redis Cluster. Clones share it.
@@ -72,7 +73,7 @@ fn tcp_settings() -> TcpSettings {
     TcpSettings::default().set_user_timeout(TCP_USER_TIMEOUT)
 }
 
-/// Tries all seeds at once, so that a dead one costs no time.
+/// Tries all servers listed in the URL concurrently, so that a dead one causes no delay.
 async fn connect(target: Target) -> RedisResult<Connection> {
     let mut attempts = Vec::new();
     for seed in &target.seeds {
