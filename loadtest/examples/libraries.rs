@@ -1,10 +1,10 @@
-//! The Rust programs of `loadtest/clients`: `libraries ROLE PORT COUNT`.
+//! Benchmarks Rust XMPP client libraries for `loadtest/clients`. Usage: `libraries ROLE PORT COUNT`.
 //!
 //! | role | what it does |
 //! |---|---|
 //! | `register` | creates N accounts |
 //! | `vesta-client`, `tokio-xmpp` | holds N connections, reads each message's body, and prints a line per batch |
-//! | `send` | sends N messages to the first of them |
+//! | `send` | sends N messages to the first receiving connection |
 //! | `file` | transfers N bytes between two clients, and prints its peak memory |
 
 use std::net::Ipv4Addr;

@@ -37,10 +37,10 @@ impl Account {
 /// Reads accounts that [`write_lines`] has written.
 ///
 /// # Errors
-/// The file can't be read, or is not of this form.
+/// The file can't be read, or a line is malformed.
 pub fn read_all(path: &Path) -> Result<Vec<Account>, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
-    let malformed = |line| Error::Usage(format!("{}: line {line} is no account", path.display()));
+    let malformed = |line| Error::Usage(format!("{}: line {line} is not a valid account", path.display()));
     text.lines().enumerate().map(|(at, line)| parse(line).ok_or_else(|| malformed(at + 1))).collect()
 }
 
@@ -81,7 +81,7 @@ mod tests {
     fn account_line_round_trips() {
         let salted = Salted::derive(Hash::Sha256, &"secret".into(), b"salt".to_vec(), 1);
         let account = Account { name: "load1".into(), password: "secret".into(), salted: Some(salted) };
-        let line = account.to_line().expect("it has keys");
+        let line = account.to_line().expect("the account has SCRAM keys");
         assert_eq!(format!("{:?}", parse(&line).expect("well-formed")), format!("{account:?}"));
         assert!(parse("load1\tsecret").is_none());
     }

@@ -57,9 +57,9 @@ pub struct ContactGroups {
 pub struct User {
     /// The account's index, from 0.
     pub number: usize,
-    /// The address.
+    /// The session's full JID.
     pub jid: FullJid,
-    /// The connection.
+    /// The session's XMPP stream.
     pub stream: Stream,
 }
 
@@ -213,7 +213,7 @@ async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
 async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
     loop {
         let item =
-            timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a stanza of the server"))??;
+            timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a stanza from the server"))??;
         match item {
             Item::Stanza(stanza) => return Ok(stanza),
             Item::Close => return Err(vesta_client::Error::Closed.into()),

@@ -22,10 +22,10 @@ pub enum Error {
     #[error("{0} took too long")]
     TimedOut(&'static str),
     /// A worker process exited without results.
-    #[error("a worker process has failed; why stands above")]
+    #[error("a worker process failed; see its error above")]
     WorkerFailed,
     /// The process that started this one has ended.
-    #[error("the coordinator is gone")]
+    #[error("the coordinator process has exited")]
     CoordinatorExited,
     /// The arguments are invalid.
     #[error("{0}")]

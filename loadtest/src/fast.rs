@@ -35,7 +35,7 @@ async fn wait_for_success(stream: &mut Stream) -> Result<Element, Error> {
 /// Gets a token for one of the account's devices, on a connection of its own.
 ///
 /// # Errors
-/// The server has no FAST, or the connection has no TLS.
+/// The server does not support FAST, or the connection does not use TLS.
 pub async fn get_token(target: &Target, account: &Account, device: usize) -> Result<Token, Error> {
     let mut stream = login::connect(target).await?;
     let request = authenticate_element("PLAIN", format!("\0{}\0{}", account.name, account.password).as_bytes(), device);

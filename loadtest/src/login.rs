@@ -74,9 +74,9 @@ pub async fn connect_with_starttls(target: &Target) -> Result<Stream, Error> {
         open_stream(&mut stream, target).await?;
         stream.send_raw(b"<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await?;
         let answer = stream.next().await?;
-        let Item::Element(element) = &answer else { return Err(Error::unexpected("leave to start TLS", &answer)) };
+        let Item::Element(element) = &answer else { return Err(Error::unexpected("<proceed/> for STARTTLS", &answer)) };
         if !element.is(ns::TLS, "proceed") {
-            return Err(Error::unexpected("leave to start TLS", &answer));
+            return Err(Error::unexpected("<proceed/> for STARTTLS", &answer));
         }
         target.start_tls(&mut stream).await?;
     }
@@ -155,13 +155,13 @@ fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> 
         None => Ok(Salted::derive(hash, &account.password.as_str().into(), salt, iterations)),
         Some(known) if known.is_for(hash, &salt, iterations) => Ok(known.clone()),
         Some(_) => Err(Error::Usage(format!(
-            "the keys of {} are for another server or mechanism: make the file of accounts anew",
+            "the keys of {} are for another server or mechanism: recreate the accounts file",
             account.name
         ))),
     }
 }
 
-/// The nonce only needs to be unique, because load test streams need no protection from attackers.
+/// Generates a SCRAM nonce. It only needs to be unique, because load test streams need no protection from attackers.
 fn nonce() -> String {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     format!("loadtest{}x{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))

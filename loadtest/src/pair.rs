@@ -116,8 +116,8 @@ impl Pair {
         Self { sender, incoming, writer, pacing, wake, recorder, sent, bounced, bounce_reader, acks }
     }
 
-    /// Makes the pair use acks (XEP-0198). Both streams must be managed and must not have received any stanza yet. The sender requests
-    /// acks and measures their latency, and the receiver answers ack requests.
+    /// Makes the pair use acks (XEP-0198). Both streams must have stream management enabled and must not have received any stanza yet.
+    /// The sender requests acks and measures their latency, and the receiver answers ack requests.
     pub fn with_acks(mut self) -> Self {
         self.acks = Some(SenderAcks::default());
         self.incoming.counter = Some(AckCounter::default());
@@ -261,8 +261,8 @@ impl SenderAcks {
     fn record_acks(&mut self, bytes: &[u8], recorder: &Recorder) -> Result<(), Error> {
         let newly_acked = self.counter.scan(bytes) as usize;
         if newly_acked > self.sent_us.len() {
-            let got = format!("{newly_acked} more, of {} under way", self.sent_us.len());
-            return Err(Error::Unexpected { expected: "an acknowledgement of what was sent", got });
+            let got = format!("an ack for {newly_acked} more, with {} in flight", self.sent_us.len());
+            return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
         }
         recorder.record_named(ACKNOWLEDGED, recorder.now_us(), self.sent_us.drain(..newly_acked));
         Ok(())

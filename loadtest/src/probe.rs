@@ -23,8 +23,8 @@ pub struct Probe {
     pub sent_us: u64,
 }
 
-/// The marker needs no escaping, so a server has no reason to change it. It includes the process id, so offline messages from an earlier
-/// run do not count as probes.
+/// Builds the marker that starts a probe in `element`. It needs no escaping, so a server has no reason to change it. It includes the
+/// process id, so offline messages from an earlier run do not count as probes.
 fn build_marker(element: &str) -> Vec<u8> {
     format!("<{element}>probe:{:08x}:", std::process::id()).into_bytes()
 }
@@ -139,7 +139,7 @@ impl ProbeReader {
             }
             at = begin + self.marker.len();
         }
-        // A marker's only `<` is its first byte.
+        // Keep a marker that the chunk's end cuts off. It starts at the last `<`, because a marker contains only one.
         let tail = &bytes[bytes.len().saturating_sub(self.marker.len() - 1).max(at)..];
         if let Some(begin) = memrchr(b'<', tail).filter(|begin| self.marker.starts_with(&tail[*begin..])) {
             self.partial_match.extend_from_slice(&tail[begin..]);

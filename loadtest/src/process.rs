@@ -1,5 +1,5 @@
-//! Reads the resource usage of processes from Linux's `/proc`. A process's usage includes its descendants, of which a database, for
-//! example, has many.
+//! Reads the resource usage of processes from Linux's `/proc`. A process's usage includes its descendants, such as a database's
+//! worker processes.
 
 use std::collections::BTreeSet;
 use std::ops::AddAssign;
@@ -162,20 +162,20 @@ mod tests {
 
     #[test]
     fn a_process_uses_cpu_and_memory() {
-        assert!(Processes::current().memory_bytes().expect("of Linux") > 100 * 1024);
-        assert!(Processes::current().usage().expect("of Linux").context_switches > 0);
+        assert!(Processes::current().memory_bytes().expect("/proc is readable") > 100 * 1024);
+        assert!(Processes::current().usage().expect("/proc is readable").context_switches > 0);
         assert!(Processes { pids: vec![u32::MAX] }.usage().is_err());
     }
 
     #[test]
     fn process_tree_includes_each_child_once() {
-        let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("of every system");
+        let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("sleep is installed");
         let own = Processes::current();
         assert!(own.process_tree().contains(&child.id()));
         let both = Processes { pids: vec![std::process::id(), child.id()] };
         assert_eq!(both.process_tree(), own.process_tree());
-        child.kill().expect("it runs");
-        child.wait().expect("it has ended");
+        child.kill().expect("the child is running");
+        child.wait().expect("the child has exited");
     }
 
     #[test]

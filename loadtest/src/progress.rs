@@ -155,7 +155,7 @@ mod tests {
         let (mut finished, one) = (std::pin::pin!(progress.finished()), async { progress.add(1) });
         tokio::select! {
             biased;
-            () = &mut finished => panic!("one is left"),
+            () = &mut finished => panic!("finished with one item left"),
             () = one => {}
         }
         finished.await;

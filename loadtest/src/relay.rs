@@ -124,19 +124,19 @@ mod tests {
     #[tokio::test]
     async fn relay_forwards_bytes_between_paired_connections() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_addr().expect("it is bound");
+        let address = listener.local_addr().expect("the listener is bound");
         let ends = async {
             let connect = |side, pair| async move {
-                let mut connection = TcpStream::connect(address).await.expect("it listens");
-                connection.write_all(Hello { pair, side }.to_string().as_bytes()).await.expect("it reads");
+                let mut connection = TcpStream::connect(address).await.expect("the relay listens");
+                connection.write_all(Hello { pair, side }.to_string().as_bytes()).await.expect("the hello line is sent");
                 connection
             };
             let _unpaired = connect(Side::A, 8).await;
             let mut sender = connect(Side::A, 7).await;
-            sender.write_all(b"<message/>").await.expect("it waits");
+            sender.write_all(b"<message/>").await.expect("the message is sent");
             let mut receiver = connect(Side::B, 7).await;
             let mut received = [0; 10];
-            receiver.read_exact(&mut received).await.expect("they come");
+            receiver.read_exact(&mut received).await.expect("the message arrives");
             assert_eq!(&received, b"<message/>");
         };
         tokio::select! {

@@ -24,7 +24,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>, Error> {
     match send_command(stream, &Command::Enable { resume, max: None }).await? {
         Notice::Enabled { id, .. } => Ok(id),
-        other => Err(Error::Unexpected { expected: "a managed stream", got: format!("{other:?}") }),
+        other => Err(Error::Unexpected { expected: "<enabled/> for stream management", got: format!("{other:?}") }),
     }
 }
 
@@ -51,16 +51,16 @@ async fn send_command(stream: &mut Stream, command: &Command) -> Result<Notice, 
                 Item::Stanza(_) => {}
                 Item::Element(element) => match Notice::read(element) {
                     Ok(Some(notice)) => return Ok(notice),
-                    _ => return Err(Error::unexpected("an answer of stream management", &item)),
+                    _ => return Err(Error::unexpected("a stream management response", &item)),
                 },
-                _ => return Err(Error::unexpected("an answer of stream management", &item)),
+                _ => return Err(Error::unexpected("a stream management response", &item)),
             }
         }
     };
-    timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| Error::TimedOut("an answer of stream management"))?
+    timeout(RESPONSE_TIMEOUT, exchange).await.map_err(|_| Error::TimedOut("a stream management response"))?
 }
 
-/// Tracks both sides' counts on a managed stream from its raw bytes, starting at `<enabled/>`. It counts only messages, so the stream must
+/// Tracks both sides' XEP-0198 counts from a stream's raw bytes, starting at `<enabled/>`. It counts only messages, so the stream must
 /// carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
 pub struct AckCounter {
@@ -161,7 +161,7 @@ mod tests {
         let mut stream = Stream::from_transport(client, &config);
         let header =
             "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
-        server.write_all([header, server_reply].concat().as_bytes()).await.expect("there is room");
+        server.write_all([header, server_reply].concat().as_bytes()).await.expect("the reply fits in the buffer");
         assert!(matches!(stream.next().await, Ok(Item::Open(_))));
         let result = operation(&mut stream).await;
         drop(stream);
@@ -175,7 +175,7 @@ mod tests {
         let server_reply = "<message/><enabled xmlns='urn:xmpp:sm:3' resume='true' id='x'/>";
         let (id, request) = run_with_server_reply(server_reply, async |stream| enable(stream, true).await).await;
         assert_eq!(request, "<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
-        assert_eq!(id.expect("it is managed").as_deref(), Some("x"));
+        assert_eq!(id.expect("stream management is enabled").as_deref(), Some("x"));
         let failed = "<failed xmlns='urn:xmpp:sm:3'/>";
         assert!(run_with_server_reply(failed, async |stream| enable(stream, true).await).await.0.is_err());
     }

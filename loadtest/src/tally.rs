@@ -82,7 +82,7 @@ impl Latencies {
     /// Buckets for a plot: each upper bound in milliseconds, about 10% above the previous one, and the number of samples between the two.
     /// Empty buckets are omitted.
     pub fn buckets_ms(&self) -> Vec<(f64, u64)> {
-        /// Eight powers of ten yield fewer than 200 buckets.
+        /// The histogram spans eight powers of ten, so this gives fewer than 200 buckets.
         const BUCKETS_PER_POWER_OF_TEN: f64 = 24.0;
         let mut buckets = BTreeMap::<i32, u64>::new();
         for value in self.0.iter_recorded() {

@@ -136,7 +136,7 @@ impl Target {
     }
 
     fn local_address(&self, number: usize, server: SocketAddr) -> Option<SocketAddr> {
-        /// 127.1.0.1, which avoids listeners on 127.0.0.x.
+        /// The first source address, 127.1.0.1, which avoids listeners on 127.0.0.x.
         const FIRST: u32 = 0x7f01_0001;
         let count = self.arguments.local_addresses.min(0xffff);
         if count == 0 || !server.is_ipv4() || !server.ip().is_loopback() {

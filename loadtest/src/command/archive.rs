@@ -94,7 +94,7 @@ impl Scenario for Archive {
 
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         if self.archived_messages < (self.pages * POSITION_NAMES.len()) as u64 * u64::from(self.page_messages) {
-            return Err(Error::Usage("the archive has too few messages for so many pages at each place".into()));
+            return Err(Error::Usage("the archive has too few messages to read that many pages at each position".into()));
         }
         let (target, accounts) = self.common.load()?;
         let (pair_accounts, progress) =
@@ -147,7 +147,7 @@ impl Archive {
         }
         if contents.messages < self.archived_messages {
             let got = format!("{} of {} messages", contents.messages, self.archived_messages);
-            return Err(Error::Unexpected { expected: "an archive that keeps what was written", got });
+            return Err(Error::Unexpected { expected: "an archive that contains all sent messages", got });
         }
         Ok(OpenArchive {
             stream,
@@ -181,7 +181,7 @@ impl Archive {
         let lost: u64 = tallies.iter().map(|tally| tally.count("lost")).sum();
         match lost {
             0 => Ok(()),
-            _ => Err(Error::Unexpected { expected: "all messages", got: format!("{lost} less") }),
+            _ => Err(Error::Unexpected { expected: "all messages", got: format!("{lost} fewer") }),
         }
     }
 
@@ -201,7 +201,7 @@ impl Archive {
                         Some(last) if page.messages == self.page_messages => Position::After(last),
                         _ => {
                             let got = format!("a page of {}", page.messages);
-                            return Err(Error::Unexpected { expected: "a page of as many messages as asked for", got });
+                            return Err(Error::Unexpected { expected: "a page with the requested number of messages", got });
                         }
                     };
                 }

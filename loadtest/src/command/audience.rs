@@ -1,6 +1,6 @@
-//! Clients who all receive the same numbered messages: a room's occupants, or a node's subscribers.
+//! Simulates an audience: clients that all receive the same numbered messages, such as a room's occupants or a node's subscribers.
 //!
-//! The speakers send in rotation. On receiving message n, a speaker sends message n + window if that one is its own.
+//! The clients that send (speakers) do so round-robin. On receiving message n, a speaker sends message n + window if that one is its own.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -23,7 +23,7 @@ use crate::tally::Tally;
 /// After this long without data, outstanding messages count as lost, and a request has timed out.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Adds one audience's losses, duplicates and differences in order.
+/// Adds one audience's lost and duplicate messages to `tally`, and counts the participants who saw another order than the first one.
 pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
         participant.add_to(tally);
@@ -48,7 +48,7 @@ pub(super) async fn wait_for_stanza(
     }
 }
 
-/// Sends this many more messages to each audience, and waits until everyone has them.
+/// Sends `messages` more messages to each audience, and waits until every participant has received them.
 pub(super) async fn exchange_messages(
     participants: Vec<Participant>,
     messages: u64,
@@ -71,7 +71,7 @@ pub(super) async fn exchange_messages(
 
 /// A client that receives every message, and sends its share of them if it is a speaker.
 pub(super) struct Participant {
-    /// Its index in the audience.
+    /// The participant's index in the audience.
     index: u64,
     /// The number of speakers. They have the lowest indexes.
     speaker_count: u64,
@@ -80,7 +80,7 @@ pub(super) struct Participant {
     scheduled: u64,
     /// The number of messages received or no longer expected.
     received: u64,
-    /// Tracks the message order of each speaker, by position.
+    /// Tracks the message order of each speaker, keyed by the speaker's index.
     orders: HashMap<u64, SequenceTracker>,
     /// A hash of all message numbers in order of arrival.
     arrival_hash: DefaultHasher,

@@ -108,7 +108,7 @@ impl Scenario for Chat {
         &self.common.processes
     }
 
-    /// Warms up, measures, lets the last messages arrive.
+    /// Warms up, measures, and then waits for the messages still in flight.
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         self.exchange(worker, None).await
     }
@@ -215,7 +215,7 @@ impl Chat {
         pair_accounts: &[Account],
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<PairStreams, Error> {
-        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair is two".into())) };
+        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, romeo, mechanism, "chat").await?;
         let (target, juliet) = match remote {
@@ -247,7 +247,7 @@ pub fn accounts_of_pairs(accounts: &[Account], pairs: Range<usize>) -> Result<&[
     if pairs.is_empty() {
         return Err(Error::Usage("there are more processes than pairs".into()));
     }
-    let too_few = || Error::Usage("pairs need twice as many accounts".into());
+    let too_few = || Error::Usage("too few accounts: each pair needs two".into());
     accounts.get(2 * pairs.start..2 * pairs.end).ok_or_else(too_few)
 }
 

@@ -95,7 +95,7 @@ impl Scenario for Idle {
     }
 }
 
-/// Whether the server has closed the connection. Discards any data received, such as presence or whitespace.
+/// Returns `Some` if the server has closed the connection. Discards any data received, such as presence or whitespace.
 fn is_lost(stream: &mut Stream) -> Option<()> {
     loop {
         match stream.read_raw().now_or_never() {

@@ -83,7 +83,7 @@ impl Scenario for Mixed {
         let recorder = Arc::new(Recorder::default());
         let mut tally = Tally::default();
         tally.add("users", users.len() as u64);
-        worker.progress.begin_stage("living", 0);
+        worker.progress.begin_stage("simulating users", 0);
         worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
         let mut tasks = JoinSet::new();

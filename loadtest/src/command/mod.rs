@@ -149,7 +149,7 @@ impl Command {
     }
 }
 
-/// Parses a mechanism without channel binding. Binding would cost the load generator more than the measurement is worth.
+/// Parses a mechanism without channel binding. The load generator omits channel binding to keep its own cost low.
 fn parse_mechanism(name: &str) -> Result<Mechanism, String> {
     let known = Mechanism::from_name(name).filter(|mechanism| !mechanism.is_plus());
     known.ok_or_else(|| "one of SCRAM-SHA-1, SCRAM-SHA-256, SCRAM-SHA-512, PLAIN".into())
@@ -166,9 +166,9 @@ mod tests {
     /// Runs a scenario against a bare relay and returns its report.
     fn run_against_relay(arguments: &[&str]) -> serde_json::Value {
         let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("threads");
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("the runtime starts");
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
-        let address = listener.local_addr().expect("it is bound").to_string();
+        let address = listener.local_addr().expect("the listener is bound").to_string();
         runtime.spawn(relay::serve(listener));
         let command = ["vesta-loadtest", "chat", "--relay", &address, "--pairs", "4", "--label", "relay"];
         let command = Command::try_parse_from(command.iter().chain(arguments)).expect("well-formed");

@@ -90,7 +90,7 @@ impl Scenario for Offline {
         let senders = for_each(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
         worker.wait_at(Barrier::Connected).await?;
         context.recorder.begin();
-        // The progress display counts messages, so `for_each` counts pairs in a hidden one.
+        // The progress display counts messages, so `for_each` gets a separate, hidden counter for pairs.
         let (all, messages, hidden_progress) =
             (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin_stage("writing", messages);
@@ -134,7 +134,7 @@ pub(super) fn with_phase(report: Report, name: &str, events: u64, cost: &Resourc
 
 impl Offline {
     async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
-        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair is two".into())) };
+        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
         let (mut stream, _) = log_in(target, romeo, self.common.mechanism, "offline").await?;
         enable(&mut stream, false).await?;
         Ok(Sender { stream, to: juliet })
@@ -166,7 +166,7 @@ impl Offline {
             let until = acknowledged + newly_acked;
             let Some(covered) = sent_us.get(acknowledged as usize..until as usize) else {
                 let got = format!("{until}, of {}", sent_us.len());
-                return Err(Error::Unexpected { expected: "an acknowledgement of what was sent", got });
+                return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
             };
             recorder.record_named(ACKNOWLEDGED, recorder.now_us(), covered.iter().copied());
             progress.add(newly_acked);

@@ -1,5 +1,5 @@
-//! The `resume` command: managed sessions (XEP-0198) all lose their connections at once, and then resume. Times are measured from the
-//! disconnection, so they include any wait for login admission.
+//! The `resume` command: sessions with stream management (XEP-0198) all lose their connections at once, and then resume. Times are
+//! measured from the disconnection, so they include any wait for login admission.
 //!
 //! With several endpoints, each session resumes at the endpoint after its original one.
 
@@ -68,7 +68,7 @@ struct Session {
 /// The accounts and endpoints that the sessions use.
 struct ResumeContext {
     accounts: Vec<Account>,
-    /// One for each endpoint.
+    /// One target for each server endpoint.
     targets: Vec<Target>,
 }
 
@@ -105,7 +105,7 @@ impl Scenario for Resume {
                         return Ok(Some(stream));
                     }
                     Err(error) if !is_reported.swap(true, Ordering::Relaxed) => {
-                        eprintln!("the first that is not resumed: {error}")
+                        eprintln!("first failed resumption: {error}")
                     }
                     Err(_) => {}
                 }
@@ -142,12 +142,12 @@ impl Scenario for Resume {
 }
 
 impl Resume {
-    /// Logs in, and makes the session available on a managed stream.
+    /// Logs in, enables stream management with resumption, and sends initial presence.
     async fn open_session(&self, context: &ResumeContext, number: usize) -> Result<(Session, Stream), Error> {
         let (account, resource) = (&context.accounts[number % context.accounts.len()], format!("resume{number}"));
         let (mut stream, jid) = log_in(context.target(number), account, self.common.mechanism, &resource).await?;
         let Some(id) = stream_management::enable(&mut stream, true).await? else {
-            return Err(Error::Usage("the server resumes no streams".into()));
+            return Err(Error::Usage("the server does not offer stream resumption".into()));
         };
         stream.send_raw(b"<presence/>").await?;
         let handled = stanzas_until_presence(&mut stream, &jid).await?;
@@ -174,7 +174,7 @@ impl Resume {
                 (stream, outcome)
             }
         };
-        let expected = "a resumed stream on which all is handled that was sent";
+        let expected = "a resumed stream that acknowledges all sent stanzas";
         match outcome {
             Ok(count) if count == *sent => Ok(stream),
             Ok(count) => Err(Error::Unexpected { expected, got: format!("a count of {count}, not {sent}") }),
@@ -193,7 +193,7 @@ impl ResumeContext {
 async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
     let mut stanzas = 0;
     loop {
-        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("the own presence"))??;
+        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("the echo of the session's presence"))??;
         match item {
             Item::Stanza(stanza) => {
                 stanzas += 1;

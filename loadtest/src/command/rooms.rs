@@ -77,12 +77,12 @@ impl Scenario for Rooms {
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         if self.rooms * self.occupants > accounts.len() || self.occupants == 0 {
-            return Err(Error::Usage(format!("{} rooms of {} need as many accounts", self.rooms, self.occupants)));
+            return Err(Error::Usage(format!("{} rooms with {} occupants each need one account per occupant", self.rooms, self.occupants)));
         }
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
         worker.wait_at(Barrier::Start).await?;
         let rooms = worker.share.range(self.rooms);
-        progress.begin_stage("entering rooms", (rooms.len() * self.occupants) as u64);
+        progress.begin_stage("joining rooms", (rooms.len() * self.occupants) as u64);
         let fill = |room: usize| {
             let accounts = &accounts[room * self.occupants..(room + 1) * self.occupants];
             self.populate_room(&target, room, accounts, &recorder, &progress)
@@ -93,7 +93,7 @@ impl Scenario for Rooms {
         let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
         worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
-        let occupants = exchange_messages(occupants, self.messages, "talking", &progress).await?;
+        let occupants = exchange_messages(occupants, self.messages, "sending messages", &progress).await?;
         worker.wait_at(Barrier::End).await?;
         recorder.end();
         let mut tally = recorder.take_tally();

@@ -61,7 +61,7 @@ pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
         runs.extend(parse_all(&text).map_err(|reason| Error::Usage(format!("{}: {reason}", path.display())))?);
     }
     if runs.is_empty() {
-        return Err(Error::Usage("there are no runs in it".into()));
+        return Err(Error::Usage("the input contains no runs".into()));
     }
     Ok(runs)
 }
@@ -77,7 +77,7 @@ impl Run {
         let fields: Map<String, Value> = serde_json::from_str(line).map_err(|error| error.to_string())?;
         match fields.get("scenario") {
             Some(Value::String(_)) => Ok(Self { fields }),
-            _ => Err("it names no scenario".into()),
+            _ => Err("the scenario field is missing".into()),
         }
     }
 
@@ -169,6 +169,6 @@ pub mod tests {
     #[test]
     fn invalid_run_is_rejected_with_its_line_number() {
         assert!(parse_all("{\"scenario\":\"idle\"}\n\n[1]").expect_err("a list").starts_with("line 3: "));
-        assert_eq!(parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"), "line 1: it names no scenario");
+        assert_eq!(parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"), "line 1: the scenario field is missing");
     }
 }

@@ -87,6 +87,6 @@ impl RunResults {
 
     fn reading_at(&self, barrier: Barrier) -> &UsageReading {
         let reading = self.readings.iter().find(|(passed, _)| *passed == barrier);
-        &reading.expect("a scenario asks for gates that it passes").1
+        &reading.expect("a scenario reads only barriers that it has passed").1
     }
 }

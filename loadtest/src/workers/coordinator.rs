@@ -76,7 +76,7 @@ impl CoordinatorState {
                     return Ok(Action::Release(barrier));
                 }
                 if self.waiting_at.iter().all(Option::is_some) {
-                    return Err(Error::Usage("the workers wait at different gates".into()));
+                    return Err(Error::Usage("the workers wait at different barriers".into()));
                 }
             }
         }
@@ -107,7 +107,7 @@ impl WorkerPool {
         for index in 0..count {
             let mut child = spawn_worker(index, count)?;
             let (input, output) = (child.stdin.take(), child.stdout.take());
-            let (input, output) = (input.expect("it is a pipe"), output.expect("it is a pipe"));
+            let (input, output) = (input.expect("stdio is piped"), output.expect("stdio is piped"));
             let sender = sender.clone();
             // The thread ends with the worker's output, or when the receiver is dropped.
             thread::spawn(move || forward_lines(index, output, &sender));

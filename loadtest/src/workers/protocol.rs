@@ -22,7 +22,7 @@ pub enum WorkerMessage {
 impl WorkerMessage {
     /// Serializes the line, without a trailing newline.
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("numbers and texts can be written")
+        serde_json::to_string(self).expect("numbers and strings always serialize")
     }
 
     /// Parses a line. Returns `None` if it is not a worker's message.

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::str::FromStr;
 
-/// One of several equal parts of the load. Written `INDEX/OF`, with the index counted from 0.
+/// One of several equal parts of the load. Written `INDEX/COUNT`, with the index counted from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share {
     index: usize,
@@ -35,7 +35,7 @@ impl FromStr for Share {
             .and_then(|(index, share_count)| Some((index.parse().ok()?, share_count.parse().ok()?)));
         match numbers {
             Some((index, share_count)) if index < share_count => Ok(Self { index, share_count }),
-            _ => Err("a part is written INDEX/OF"),
+            _ => Err("expected INDEX/COUNT, with INDEX less than COUNT"),
         }
     }
 }

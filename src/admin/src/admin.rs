@@ -18,7 +18,7 @@ use crate::settings::{AppliedSettings, Configuration};
 pub struct Config {
     /// Accounts that are administrators of all domains.
     pub admins: Vec<BareJid>,
-    /// The domain of commands that name none.
+    /// The domain that applies when a command specifies none.
     pub default_domain: String,
     /// The URL at which people reach the console, without a final slash.
     pub console_url: String,

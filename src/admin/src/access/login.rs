@@ -90,7 +90,8 @@ impl Admin {
             .ok_or_else(|| ErrorKind::Forbidden.with_detail(format!("{account} is disabled")))
     }
 
-    /// Returns any SCRAM verifier of the account; an imported one may have just one. Reads all, so timing hides whether the account exists.
+    /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so
+    /// that timing does not reveal whether the account exists.
     async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, Generation))>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {

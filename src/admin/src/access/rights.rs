@@ -1,4 +1,4 @@
-//! An account's rights, from all their sources: the role table, the configuration and providers' groups (T49).
+//! An account's rights, from all their sources: the role table, the configuration and identity providers' groups (threat T49).
 
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ impl Admin {
         if caller.grant == Grant::ALL {
             return Ok(());
         }
-        // An account's own privileges are no escalation for it, unless it acts through a token with a lesser role.
+        // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
         match is_own || self.rights_of(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),

@@ -1,4 +1,4 @@
-//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so they hold across routers (T46).
+//! Throttles guesses of administrators' passwords and secrets. The counters are in the database, so all routers share them (threat T46).
 //! An address is an IPv4 address or an IPv6 /64, as at the client listeners.
 
 use std::net::IpAddr;

@@ -31,7 +31,7 @@ pub(crate) struct ParentToken {
     depth: usize,
 }
 
-/// The SHA-256, in hexadecimal.
+/// The SHA-256 digest of `bytes`, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
     Hash::Sha256.of(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
@@ -96,7 +96,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Deletes a secret. Returns whether it was there.
+    /// Deletes a secret. Returns whether it existed.
     pub(crate) async fn revoke(&self, secret: &str) -> Result<bool> {
         Ok(self.store.delete_token(&digest(secret)).await?)
     }

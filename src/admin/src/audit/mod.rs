@@ -25,7 +25,7 @@ pub(crate) struct PendingEntry {
     subjects: String,
 }
 
-/// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (T46).
+/// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (threat T46).
 pub(crate) fn redacted(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))

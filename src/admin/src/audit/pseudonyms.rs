@@ -189,7 +189,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
     }
 }
 
-/// The strings of a field that name no subject.
+/// The strings of an input field that do not contain the address of one of the entry's subjects.
 fn free_texts<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
     let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
     let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));

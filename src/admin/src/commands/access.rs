@@ -131,7 +131,7 @@ async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Hold
 struct NewRole {
     /// The account, as user@domain.
     account: Account,
-    /// The role. Each includes those before it.
+    /// The role. Each role includes the rights of the roles listed before it.
     role: Role,
     /// Limit the role to this domain.
     domain: Option<Domain>,
@@ -140,7 +140,7 @@ struct NewRole {
 fn check_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
         return Err(
-            ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, and the file wins"))
+            ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, which takes precedence"))
         );
     }
     if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
@@ -161,7 +161,7 @@ async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result
 struct RoleUpdate {
     /// The account, as user@domain.
     account: Account,
-    /// The role. Each includes those before it.
+    /// The role. Each role includes the rights of the roles listed before it.
     role: Option<Role>,
     /// Limit the role to this domain. Empty removes the limit.
     #[schemars(extend("format" = "domain"))]

@@ -104,7 +104,7 @@ fn page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
 }
 
 fn no_index_error() -> crate::Error {
-    invalid("a search for text needs storage.search_index; without it, name an account or a room")
+    invalid("a search for text needs storage.search_index; without it, specify an account or a room")
 }
 
 /// One archive's messages, newest first.
@@ -139,12 +139,12 @@ async fn search(
     let before = end.map(|day| first_of(day.0 + 1));
     let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..ALL_ARCHIVED };
     match (account.map(|it| it.0), room.map(|it| it.0), text) {
-        (Some(_), Some(_), _) => Err(invalid("name either an account or a room")),
+        (Some(_), Some(_), _) => Err(invalid("specify either an account or a room")),
         (Some(owner), None, text) | (None, Some(owner), text) => {
             read_archive(&call, &owner, query, text.as_deref(), &paging).await
         }
         _ if query.peer.is_some() => Err(invalid("`with` needs an account")),
-        (None, None, None) => Err(invalid("name an account, a room or some text")),
+        (None, None, None) => Err(invalid("specify an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index_error()),
         (None, None, Some(text)) => {
             let rooms = rooms::services(&call.for_modules(), domain.as_str())?;

@@ -80,7 +80,7 @@ struct Health {
     status: &'static str,
     version: String,
     feature_level: u32,
-    /// The most routers that the cluster is to have.
+    /// The maximum number of routers.
     size: Option<u32>,
     shards_moving: u32,
     shards_without_leader: usize,
@@ -257,7 +257,7 @@ async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Don
 
 #[derive(Deserialize, JsonSchema)]
 struct Size {
-    /// The most routers that the cluster is to have. Without it, there is no maximum.
+    /// The maximum number of routers. If omitted, there is no maximum.
     routers: Option<u32>,
 }
 

@@ -34,7 +34,7 @@ pub(super) fn register(registry: &mut Registry) {
         "setting.list",
         "GET /settings",
         Viewer,
-        "Settings. The configuration file wins where it sets a key.",
+        "Settings. A key in the configuration file takes precedence.",
         settings,
     );
     registry.add(
@@ -90,8 +90,8 @@ async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     saved(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
 }
 
-/// Fails if writing or deleting this row would give a host the stored data of another one (T63). Data whose owner is unknown, because
-/// its host or service was removed, can be claimed by an administrator of all domains.
+/// Fails if writing or deleting this row would give a host the stored data of another one (threat T63). Data whose owner is unknown,
+/// because its host or service was removed, can be claimed by an administrator of all domains.
 async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
     let mut entries = call.entries().await?;
     // If the stored settings are invalid, the owners are unknown. Allow the change, so that the settings can be corrected.
@@ -106,7 +106,7 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
     for (domain, host) in call.configuration.data_owners(&entries).map_err(invalid)? {
         let cause = match before.get(&domain) {
             Some(owner) if *owner == host => continue,
-            Some(owner) => format!("{domain} has stored data of {owner}, which {host} must not get"),
+            Some(owner) => format!("{domain} holds data of {owner}, so it cannot be assigned to {host}"),
             None if call.caller.grant.domain.is_none() => continue,
             None => format!("{domain} has stored data of an earlier service; ask an administrator of all domains"),
         };
@@ -189,7 +189,7 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
         return Err(invalid(format!("{name:?} is not a subdomain, such as \"conference\"")));
     }
     if setting.source == Source::File && value.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("the configuration file sets {key}, and the file wins")));
+        return Err(ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence")));
     }
     check_stored_data(call, domain_or_empty(domain), key, value).await?;
     call.put_entry(domain_or_empty(domain), key, value).await

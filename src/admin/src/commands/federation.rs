@@ -14,7 +14,7 @@ use crate::peers::Request;
 use crate::registry::{Call, Registry};
 use crate::types::{Domain, Page, Paging, Time, matches};
 
-/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the most polls.
+/// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of polls.
 const TEST_POLLING: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(super) fn register(registry: &mut Registry) {

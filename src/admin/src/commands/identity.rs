@@ -58,7 +58,7 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
-/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (T47).
+/// Refuses a caller whose role is limited to one domain. Identity settings decide where secrets are sent and who gets a role (threat T47).
 pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     match call.caller.grant.domain {
         Some(_) => Err(ErrorKind::Forbidden
@@ -67,7 +67,7 @@ pub(super) fn require_all_domains(call: &Call) -> Result<()> {
     }
 }
 
-/// A switch that a form can also leave as it is.
+/// An on/off setting. Unlike a checkbox, a form can leave it unchanged.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Switch {
@@ -180,7 +180,7 @@ async fn configure(
         settings.iter().find(|it| it.source == Source::File && changes.iter().any(|(key, _)| *key == it.key))
     {
         return Err(ErrorKind::Conflict
-            .with_detail(format!("the configuration file sets {}, and the file wins", file_setting.key)));
+            .with_detail(format!("{} is set in the configuration file, which takes precedence", file_setting.key)));
     }
     // The provider is enabled last, when its settings are complete.
     changes.sort_by_key(|(key, _)| key == PROVIDERS);

@@ -15,7 +15,7 @@ use crate::registry::{Call, Registry};
 use crate::types::{Domain, File, Page};
 use vesta_modules::xep0054_vcard::commands::vcard;
 
-/// The most users in one import. A larger import would exceed the request timeout.
+/// The maximum number of users in one import. A larger import would exceed the request timeout.
 const USERS_MAX: usize = 2_000;
 const CONCURRENCY: usize = 8;
 

@@ -88,7 +88,7 @@ struct User {
     /// `active` or `locked`.
     status: &'static str,
     created: Time,
-    /// When its last session began, or the last midnight that a session lasted over.
+    /// When its last session began, or the last midnight at which it had a session, whichever is later.
     last_seen: Option<Time>,
     /// The software of that session.
     client: Option<String>,
@@ -144,7 +144,7 @@ struct Details {
     role: Option<Role>,
     sessions: u64,
     offline_messages: u64,
-    /// The provider that owns the account. Missing if none has vouched for it, and it has no password.
+    /// The provider that owns the account. Missing if no provider has authenticated it and it has no password.
     provider: Option<String>,
     #[schemars(extend("x-column" = false))]
     name: Option<String>,

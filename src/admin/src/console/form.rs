@@ -11,7 +11,7 @@ use crate::error::{Result, invalid};
 use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
 use crate::{Error, ErrorKind};
 
-/// The most rows of one bulk action.
+/// The maximum number of rows in one bulk action.
 const BULK_MAX: usize = 1_000;
 
 /// One field of a form.
@@ -101,7 +101,7 @@ struct FormView {
     is_destructive: bool,
     has_file: bool,
     controls: Vec<Control>,
-    /// The rows of a bulk action, and the name of their column.
+    /// The values of the rows selected for a bulk action. `field` is the name of their column.
     each: Vec<String>,
     field: String,
     back: String,
@@ -190,7 +190,7 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
             {
                 let error = error
                     .kind
-                    .with_detail(format!("{done} of {} are done, and {value} has failed: {error}", each.len()));
+                    .with_detail(format!("{done} of {} succeeded; {value} failed: {error}", each.len()));
                 return render_form(&request, command, each[done..].to_vec(), Some(&error));
             }
         }

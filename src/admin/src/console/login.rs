@@ -1,4 +1,4 @@
-//! Handles console logins: the session cookie, request authentication (T44 to T46), and the set-up of the first administrator.
+//! Handles console logins: the session cookie, request authentication (threats T44 to T46), and the set-up of the first administrator.
 
 use std::sync::Arc;
 

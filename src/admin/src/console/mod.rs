@@ -40,7 +40,8 @@ use crate::error::missing;
 use crate::nodes::REPORT_INTERVAL;
 use crate::{Admin, Error, ErrorKind};
 
-/// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which requires a login (T44).
+/// Returns the console's routes. Except for assets and login, every handler extracts a [`ConsoleRequest`], which requires a login
+/// (threat T44).
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     let asset = |kind: &'static str, text: &'static str| get(async move || ([(header::CONTENT_TYPE, kind)], text));
     let assets = Router::new()

@@ -47,7 +47,7 @@ impl ExtensionList for Rules {
 struct Form<A = Action> {
     /// Its name, of lower-case letters, digits, - and _. Rules apply in the order of their names.
     name: String,
-    /// What it does.
+    /// The action for a matching stanza.
     action: A,
     /// A regular expression, searched in any letter case in all text that a user can see.
     pattern: Option<String>,
@@ -55,7 +55,7 @@ struct Form<A = Action> {
     kinds: Option<Vec<String>>,
     /// Bare JIDs, domains, *.DOMAIN or group:NAME@DOMAIN. Default: everyone.
     senders: Option<Vec<String>>,
-    /// The same for the recipient.
+    /// The recipients that it applies to, in the same forms as senders.
     recipients: Option<Vec<String>>,
     /// The error's text for reject, or the replacement for mask.
     text: Option<String>,
