@@ -2,15 +2,15 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`registry`] | what a command is, and the checks and the audit entry around each call |
+//! | [`registry`] | command definitions, and the authorization and audit entry of each call |
 //! | `commands` | the commands that belong to no module |
-//! | `module_port`, `jobs` | what modules' commands can use; their periodic jobs |
+//! | `module_port`, `jobs` | the server interface for modules' commands; modules' periodic jobs |
 //! | [`access`] | roles, tokens and logins |
 //! | `rest`, `openfire`, `console`, [`xep0133`], [`grpc`] | the front ends |
-//! | [`listener`] | the HTTP and HTTPS listeners of the first three |
+//! | [`listener`] | the HTTP and HTTPS listeners of the console and the two REST APIs |
 //! | [`settings`] | hosts, settings and bans that change at run time |
-//! | [`nodes`], `peers` | what connection managers report; what other routers contribute |
-//! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; what bridges report |
+//! | [`nodes`], `peers` | connection managers' reports; queries to all routers |
+//! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; bridges' status reports |
 //! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
 //! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
 //! | `statistics` | the daily roll-ups |

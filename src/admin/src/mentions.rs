@@ -6,7 +6,7 @@ use vesta_xmpp::BareJid;
 
 /// The prefix of an erased account's pseudonym. It cannot collide with an account, because a localpart has no colon.
 pub(crate) const PSEUDONYM_PREFIX: &str = "erased:";
-/// RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
+/// The longest localpart to search for. RFC 7622 §3.3 allows 1023 bytes, and a full-width spelling takes three times as many.
 const LOCALPART_BYTES_MAX: usize = 3 * 1023;
 /// Punctuation that may precede an address, and is also valid within a localpart.
 const LEADING_PUNCTUATION: [char; 8] = [',', ';', '=', '(', '[', '{', '\\', '`'];
@@ -35,7 +35,7 @@ pub(crate) fn find(text: &str, account: &BareJid) -> Vec<Range<usize>> {
     found
 }
 
-/// Whether `text` has the account's bare JID.
+/// Whether `text` contains the account's bare JID.
 pub(crate) fn contains(text: &str, account: &BareJid) -> bool {
     !find(text, account).is_empty()
 }

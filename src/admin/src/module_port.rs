@@ -75,7 +75,7 @@ impl Server for ModulePort {
         let (Ok(files), false) = (&self.admin.files, folder.is_empty()) else { return 0 };
         let (folder, mut deleted) = (Path::from_iter(folder.iter().map(String::as_str)), 0);
         let deleting = async {
-            // The upload quota bounds the list.
+            // The upload quota limits the number of files, so the whole list fits in memory.
             for file in files.list(Some(&folder)).try_collect::<Vec<_>>().await? {
                 files.delete(&file.location).await?;
                 deleted += 1;

@@ -1,4 +1,4 @@
-//! The reports that each connection manager sends to every router, and the routers' answers.
+//! Stores the status reports that each connection manager sends to every router, and defines the routers' responses.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::types::{Time, now};
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// A report expires after this time.
 const REPORT_LIFETIME_MS: u64 = 7_000;
-/// The most load samples that are kept: five minutes at one per report interval.
+/// The maximum number of load samples that are kept: five minutes at one per report interval.
 const SAMPLES_MAX: usize = 150;
 
 /// A warning or error from a node's log.
@@ -78,7 +78,7 @@ pub enum Order {
 pub struct Directive {
     /// A hash of the run-time settings. Empty while the router has not read them.
     pub settings_hash: String,
-    /// The settings, if the report had another hash.
+    /// The run-time settings, included only if the report's settings hash differs from the router's.
     pub settings: Option<Vec<Entry>>,
     /// A pending order to stop or restart.
     pub order: Option<Order>,

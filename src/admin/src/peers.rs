@@ -1,4 +1,4 @@
-//! Runs a part of a command on every router, and collects the results. A router that does not answer is left out.
+//! Fans a command's request out to every router, and collects the results. A router that does not answer is left out.
 
 use std::time::Duration;
 

@@ -69,7 +69,7 @@ impl Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Source {
-    /// Nobody has set it.
+    /// The built-in default.
     Default,
     /// It was set at run time for all domains, and not for this one.
     Inherited,
@@ -106,8 +106,8 @@ pub trait Configuration: Send + Sync {
     /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
 
-    /// Fails with the reason if `after` gives an address two owners and `before` did not (T63). Rows from an earlier release may already
-    /// have such a collision, and must still load.
+    /// Fails with the reason if `after` gives an address two owners and `before` did not (threat T63). Rows from an earlier release may
+    /// already have such a collision, and must still load.
     fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
         Ok(())
     }
@@ -184,7 +184,7 @@ impl Admin {
         let entries = self.entries().await?;
         let mut current = self.settings.0.write();
         if let Err(error) = self.configuration.apply(&entries) {
-            tracing::error!(%error, "the run-time settings do not fit this node's configuration; correct them in the console");
+            tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
         }
         *current = Some((digest(format!("{entries:?}")), Arc::new(entries)));
         Ok(())

@@ -1,5 +1,5 @@
-//! Daily roll-ups per domain. Each router adds its own counts. The totals that need a query are computed by whichever router gets
-//! the lease. The same periodic job deletes expired rows.
+//! Records daily usage statistics per domain. Each router adds its own counts. The totals that need a query are computed by whichever
+//! router gets the lease. The same periodic job deletes expired rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

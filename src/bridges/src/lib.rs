@@ -3,9 +3,9 @@
 //! | module | subject |
 //! |---|---|
 //! | `xmpp` | the shared core: the connection, rooms, confirmed delivery, and loop prevention |
-//! | `protocol` | what a protocol implements, and its reconnection |
+//! | `protocol` | the trait that each protocol implements, and the reconnect loop |
 //! | `status` | metrics, and the report for the console |
-//! | `names`, `recent`, `net` | addresses for foreign names; a bounded map; TCP and TLS |
+//! | `names`, `recent`, `net` | JIDs for names on other networks; a bounded map; TCP and TLS |
 //! | [`irc`], [`mqtt`], [`matrix`] | one protocol each |
 //!
 //! A new protocol is a folder that implements `Protocol`, and a list in [`Config`].

@@ -15,7 +15,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (client, mut events) = Client::connect(config).await?;
     client.set_available().await?;
     while let Some(event) = events.recv().await {
-        // Sending fails between two sessions, and the bot must outlive that.
+        // Sending fails while the client has no session, so the error must not end the bot.
         if let ClientEvent::Message(message) = event
             && let Some(body) = &message.body
             && let Err(error) = client.send(message.answer(body)).await

@@ -27,7 +27,7 @@ impl Backoff {
         }
         let upper_bound = self.first.saturating_mul(1 << attempt.min(30)).min(self.longest);
         let half = upper_bound / 2;
-        // The upper half of the random number, as a fraction of 2³².
+        // The jitter is the upper 32 bits of `random`, scaled to a fraction between 0 and 1.
         Some(half + half.mul_f64((random >> 32) as f64 / f64::from(u32::MAX)))
     }
 }

@@ -175,7 +175,7 @@ impl Client {
         let answer = timeout(time_limit, exchange).await.map_err(|_| Error::TimedOut("the answer to a request"))??;
         match answer.iq.kind {
             StanzaType::Iq(IqType::Error) => Err(stanza::error(&answer.iq)
-                .map_or_else(|| Error::Malformed("an error without cause".into()), Error::Refused)),
+                .map_or_else(|| Error::Malformed("an error without a condition".into()), Error::Refused)),
             _ => Ok(answer),
         }
     }
@@ -226,7 +226,7 @@ impl Client {
     /// Queues a stanza without waiting, for use in destructors. The stanza is dropped if the queue is full.
     pub(crate) fn try_send(&self, stanza: Envelope) {
         if self.commands.try_send(Box::new(Command::Send(stanza))).is_err() {
-            tracing::debug!("cannot tell the peer that a session has ended");
+            tracing::debug!("cannot notify the peer that a session has ended");
         }
     }
 

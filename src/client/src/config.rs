@@ -217,7 +217,7 @@ pub enum Keepalive {
     Off,
     /// Sends a space at this interval (RFC 6120 §4.6.1), which keeps NAT mappings from expiring.
     Whitespace(Duration),
-    /// Probes the server after this long without incoming data: with XEP-0198 on a managed stream, otherwise with XEP-0199. The connection
-    /// counts as lost after the same time again without a response.
+    /// Probes the server after this long without incoming data: with an ack request if stream management (XEP-0198) is on, otherwise with
+    /// a ping (XEP-0199). The connection counts as lost after the same time again without a response.
     Ping(Duration),
 }

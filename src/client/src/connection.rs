@@ -73,7 +73,7 @@ pub(crate) struct Connection {
     pub management: StreamManagement,
     /// The session's outgoing requests that await a response.
     pub pending: PendingRequests,
-    /// The last available presence that was broadcast. A new session gets it too.
+    /// The last available presence that was broadcast. A new session broadcasts it again.
     pub presence: Option<Box<Envelope>>,
     /// The joined rooms.
     pub rooms: Rooms,

@@ -34,7 +34,7 @@ pub enum Error {
     /// The settings for TLS can't be used.
     #[error("TLS can't be set up: {0}")]
     Tls(String),
-    /// Plaintext data arrived after the server's `<proceed/>`, which suggests a man-in-the-middle attack (T6).
+    /// Plaintext data arrived after the server's `<proceed/>`, which suggests a man-in-the-middle attack (threat T6).
     #[error("the server sent plaintext where the TLS handshake should begin")]
     DataBeforeTls,
     /// Stream negotiation or login failed.
@@ -50,7 +50,7 @@ pub enum Error {
     #[error(transparent)]
     Miscounted(#[from] HandledCountTooHigh),
     /// The server keeps sending requests without acknowledging the responses.
-    #[error("the server acknowledges nothing")]
+    #[error("the server has stopped acknowledging stanzas")]
     Unacknowledged,
     /// The connection broke.
     #[error("the connection broke: {0}")]

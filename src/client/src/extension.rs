@@ -42,8 +42,8 @@ use crate::{Client, Error, IqRequest};
 
 /// The client stops reading from the connection when one subscription has this many unread items.
 pub(crate) const QUEUED_MAX: usize = 1_024;
-/// Replaces [`QUEUED_MAX`] while a response is pending. The response may arrive after further items, and the task that awaits it may be
-/// the one that reads the subscription, so the lower limit could deadlock.
+/// The limit that applies instead of [`QUEUED_MAX`] while a response is pending. The response may arrive after further items,
+/// and the task that awaits it may be the one that reads the subscription, so the lower limit could deadlock.
 pub(crate) const QUEUED_AWAITING_MAX: usize = 16 * 1024;
 /// The maximum number of requests that one handler processes concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
@@ -183,7 +183,7 @@ impl<T> SubscriptionSender<T> {
 }
 
 impl<T: Send + 'static> Subscription<T> {
-    /// Creates a subscription. `observe` receives messages and presence, and `take` may consume IQ requests.
+    /// Creates a subscription. `observe` receives messages and presence, and `intercept` may consume IQ requests.
     pub(crate) fn new(
         client: &Client,
         observe: Option<impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static>,

@@ -89,7 +89,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
             Err(error) => (view.error, view.failure) = (as_sentence(&error.detail), Some(error)),
         }
     } else if panel.filters.is_empty() {
-        view.footer.push(link("Show, and record that in the audit log", this_page(Some((&show_parameter, "1")))));
+        view.footer.push(link("Show (recorded in the audit log)", this_page(Some((&show_parameter, "1")))));
     }
     let form_values = if command.is_list { context.clone() } else { merge_row(&context, &facts) };
     view.actions = panel

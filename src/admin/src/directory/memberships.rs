@@ -18,7 +18,7 @@ use crate::access::Grant;
 use crate::error::{Result, invalid, missing, optional};
 use crate::types::Domain;
 
-/// Members per request.
+/// The number of room affiliations that one request changes.
 const BATCH_SIZE: usize = 500;
 
 type Members<'a> = BTreeSet<&'a BareJid>;

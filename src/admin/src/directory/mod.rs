@@ -37,7 +37,7 @@ pub(crate) struct Report {
     disabled: usize,
     /// Shared groups.
     groups: usize,
-    /// What has failed.
+    /// The errors of the last attempt.
     problems: Vec<String>,
 }
 
@@ -51,7 +51,8 @@ impl Report {
     }
 }
 
-/// The state stored between synchronizations. It lists the groups and room members that they added, so that only those are removed.
+/// The state stored between synchronizations. It lists the groups and room members that synchronization has added, so
+/// that only those are ever removed.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct State {
@@ -79,7 +80,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 }
 
 async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
-    // The lease is a little shorter than the interval, because it is polled.
+    // The lease is 10% shorter than the interval, because routers poll for it and so take it a little late.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
     if admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
         && let Err(error) = synchronize(admin, &host).await

@@ -21,13 +21,13 @@ use crate::audit;
 use crate::error::{Result, optional};
 use crate::registry::{self, Call};
 
-/// The most messages of removed accounts that one SQL statement deletes.
+/// The maximum number of messages of removed accounts that one SQL statement deletes.
 const PRUNE_BATCH_SIZE: u32 = 2_000;
 
 /// The options that limit an erasure.
 #[derive(Clone, Copy)]
 pub(crate) struct Options<'a> {
-    /// Other accounts, rooms and nodes keep the account's messages and items.
+    /// Whether other accounts, rooms and nodes keep the account's messages and items.
     pub(crate) keep_conversations: bool,
     pub(crate) audit_reach: audit::pseudonyms::ErasureScope<'a>,
 }

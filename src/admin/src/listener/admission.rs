@@ -1,4 +1,4 @@
-//! Applies per-address limits, so that one address cannot use all of a listener's connections (T10).
+//! Applies per-address limits, so that one address cannot use all of a listener's connections (threat T10).
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,7 +11,8 @@ use vesta_common::client_address::{is_in, network_of};
 use vesta_common::per_address::{PerAddress, Refusal};
 use vesta_common::rate::Rate;
 
-/// A quarter of this listener's 256 connections. The configured limit is sized for XMPP listeners with a million connections.
+/// Caps the configured per-address limit at a quarter of this listener's 256 connections. The configured limit is sized for XMPP
+/// listeners with a million connections.
 const CONNECTIONS_PER_ADDRESS_MAX: u32 = 64;
 /// The longest delay for a connection over the rate limit. A script that connects for each request is slowed down instead of failing.
 const RATE_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -21,11 +22,11 @@ const RATE_WAIT_MAX: Duration = Duration::from_millis(500);
 pub struct Limits {
     /// The ranges to which no per-address limit or ban applies.
     pub exempt: Vec<IpNet>,
-    /// Most connections of one address to one listener. Values above 64 count as 64.
+    /// The maximum number of connections from one address to one listener. Values above 64 count as 64.
     pub connections_per_address: u32,
     /// The rate limit for new connections from one address.
     pub connection_rate: Rate,
-    /// Most failed logins of one address within five minutes. Values above 100 count as 100.
+    /// The maximum number of failed logins from one address within five minutes. Values above 100 count as 100.
     pub failed_logins: u32,
     /// Timeout for reading a PROXY protocol header, and for a TLS handshake.
     pub handshake_timeout: Duration,

@@ -27,7 +27,7 @@ use self::dispatch::Dispatcher;
 pub(crate) use self::request::{ClientAddress, credentials, header_text, parse_urlencoded, read_body};
 use crate::Admin;
 
-/// The most open connections per listener. Further connections wait in the kernel's backlog (P7).
+/// The maximum number of open connections per listener. Further connections wait in the kernel's backlog (guarantee P7).
 const CONNECTIONS_MAX: usize = 256;
 
 /// Serves plain HTTP until the future is dropped.

@@ -24,9 +24,9 @@ use crate::listener::{ClientAddress, credentials, header_text, parse_urlencoded,
 use crate::{Admin, Error, ErrorKind};
 
 const BASE_PATH: &str = "/plugins/restapi/v1";
-/// The most items in one list response. These routes have no paging.
+/// The maximum number of items in one list response. These routes have no paging.
 const LIST_MAX: usize = 100_000;
-/// The most commands that run concurrently to build one list.
+/// The maximum number of commands that run concurrently to build one list.
 const CONCURRENCY: usize = 8;
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {

@@ -117,7 +117,7 @@ async fn update(call: &Call, account: &str) -> Result<()> {
     save_properties(call, account).await
 }
 
-/// Adding a user to a missing group creates the group.
+/// Adds the account to a group, or removes it. Adding it to a missing group creates the group.
 async fn change_membership(call: &Call, account: &str, name: &str, is_added: bool) -> Result<()> {
     let members = json!({ "domain": call.domain, "name": name, "accounts": [account] });
     if !is_added {

@@ -16,7 +16,7 @@ use crate::access::tokens::digest;
 use crate::error::Result;
 use crate::types::now;
 
-/// The most undelivered events per webhook (P7). Further ones are dropped.
+/// The maximum number of undelivered events per webhook (guarantee P7). Further ones are dropped.
 const PENDING_MAX: u64 = 10_000;
 /// How many finished deliveries of a webhook stay visible.
 const HISTORY_MAX: u64 = 1_000;
@@ -117,7 +117,7 @@ async fn attempt_delivery(
             tracing::warn!(
                 webhook = name,
                 error,
-                "gave up a webhook's event; check the receiver, and retry it in the console"
+                "webhook delivery failed permanently; check the receiver, and retry it in the console"
             );
             ("failed", body.as_str(), error)
         }

@@ -1,4 +1,4 @@
-//! Decides whether a caller may run a command with an input (T49).
+//! Decides whether a caller may run a command with an input (threat T49).
 
 use vesta_xmpp::Jid;
 

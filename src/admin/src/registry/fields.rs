@@ -144,7 +144,7 @@ pub(super) fn check(fields: &[Field], input: &Input) -> Result<()> {
             (Kind::Text, _) => Some("text"),
             (Kind::Number, _) => Some("a whole number"),
             (Kind::Flag, _) => Some("true or false"),
-            (Kind::List, _) => Some("a list of texts"),
+            (Kind::List, _) => Some("a list of strings"),
         };
         let is_forbidden =
             |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}');

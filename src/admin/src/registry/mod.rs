@@ -1,4 +1,4 @@
-//! The registry of commands. Every front end calls [`Admin::call`], which authorizes the caller and writes the audit log (T49).
+//! The registry of commands. Every front end calls [`Admin::call`], which authorizes the caller and writes the audit log (threat T49).
 //!
 //! A command belongs to the virtual host that its input names in one of [`SCOPE_FIELDS`]. A command without such a field concerns the
 //! whole deployment, and a role that is limited to one domain may not run it.
@@ -50,7 +50,7 @@ pub struct Command {
     pub role: Role,
     /// Whether the command reads, changes or destroys data.
     pub effect: Effect,
-    /// A short imperative, for buttons and menus.
+    /// A short title, such as "Create user", for buttons and menus.
     pub title: &'static str,
     /// The help text that follows the title. May be empty.
     pub details: &'static str,
@@ -297,7 +297,7 @@ mod tests {
         }
     }
 
-    /// Otherwise a caller whose role is limited to one domain could bypass the domain check by omitting the field.
+    /// If such a scope field were optional, a caller whose role is limited to one domain could bypass the domain check by omitting it.
     #[test]
     fn only_the_domain_is_an_optional_scope() {
         for command in commands().iter().filter(|command| command.input("domain").is_none()) {

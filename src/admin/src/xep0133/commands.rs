@@ -33,7 +33,7 @@ const fn define(
     CommandDefinition { name, title, required_command, fields }
 }
 
-/// The most items in a list that a command returns.
+/// The maximum number of items in a list that a command returns.
 const ITEMS_MAX: usize = 2_000;
 const ACCOUNT: FieldDefinition = ("accountjid", JidSingle, "Account");
 const ACCOUNTS: FieldDefinition = ("accountjids", JidMulti, "Accounts");
@@ -118,7 +118,7 @@ impl Execution<'_> {
     fn accounts(&self) -> Result<&[String]> {
         let given =
             [self.values("accountjids"), self.values("accountjid")].into_iter().find(|values| !values.is_empty());
-        given.ok_or_else(|| invalid("name an account"))
+        given.ok_or_else(|| invalid("specify an account"))
     }
 
     async fn setting(&self, key: &str) -> Result<String> {

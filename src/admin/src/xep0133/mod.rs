@@ -20,8 +20,8 @@ use crate::{Admin, Error, ErrorKind, registry};
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
 const FRONT_END: &str = "xmpp";
-/// The most concurrent commands per router, and per sender (P7). The limit applies before the sender's role is checked. Further requests
-/// are answered as unknown commands.
+/// The maximum number of concurrent commands per router, and per sender (guarantee P7). The limit applies before the sender's role is
+/// checked. Further requests are answered as unknown commands.
 const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, share: 8 };
 
 /// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.

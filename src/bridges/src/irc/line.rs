@@ -2,7 +2,7 @@
 
 use vesta_common::text::truncated;
 
-/// The most lines that one XMPP message becomes.
+/// The maximum number of IRC lines that one XMPP message is split into.
 const LINES_MAX: usize = 16;
 
 #[derive(Debug, Default, PartialEq)]

@@ -200,7 +200,7 @@ impl Irc {
     ) -> Result<(), String> {
         match (line.command.as_str(), login.as_mut()) {
             ("PING", _) => write_line(output, &format!("PONG :{}", line::one_line(line.last_parameter()))),
-            ("ERROR", _) => return Err(format!("the server ends the connection: {}", line.last_parameter())),
+            ("ERROR", _) => return Err(format!("the server closed the connection: {}", line.last_parameter())),
             (_, None) => self.relay.on_line(xmpp, line),
             (_, Some(state)) => {
                 if let Some(nick) = state.on_line(line, output)? {

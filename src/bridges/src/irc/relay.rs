@@ -118,7 +118,7 @@ impl Relay {
             },
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
                 if let Some(text) = plain_text(line.parameter(1)) {
-                    // Someone outside the channel gets no occupant, because nothing would remove it.
+                    // A sender outside the channel gets no room occupant, because no PART or QUIT would ever remove it.
                     let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| person(nick));
                     let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
                     xmpp.try_queue(Action::room_message(&channel.room, member, message(MessageType::Groupchat, &text)));
@@ -178,7 +178,7 @@ impl Relay {
     pub(super) fn on_event(&mut self, xmpp: &Xmpp, event: Event) {
         let (room, nick, event) = match event {
             Event::Room { room, nick, event } => (room, one_line(truncated(&nick, 60)), event),
-            // The NAMES replies make the IRC users rejoin the rooms.
+            // Request NAMES again, because the replies make the bridge rejoin the IRC users to the rooms.
             Event::Connected => {
                 return self
                     .pending_lines

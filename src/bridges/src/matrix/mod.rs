@@ -3,7 +3,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `api`, `listener` | requests to the homeserver; its transactions, and the links to its files |
-//! | `to_xmpp`, `to_matrix` | the mapping |
+//! | `to_xmpp`, `to_matrix` | message conversion in each direction |
 
 mod api;
 mod listener;
@@ -239,7 +239,7 @@ impl Protocol for Matrix {
                 match service.to_matrix(xmpp, event).await {
                     Err(ApiError::Temporary(reason)) => return Err(reason),
                     Err(refusal) => {
-                        xmpp.status.drop_message(&format!("the homeserver refuses it: {}", String::from(refusal)))
+                        xmpp.status.drop_message(&format!("the homeserver refused the message: {}", String::from(refusal)))
                     }
                     Ok(()) => {}
                 }

@@ -58,7 +58,7 @@ impl Service {
             xmpp.own_id_of(stanza_id).or_else(|| self.state.lock().events.get(stanza_id).map(|it| it.0.clone()))
         };
         let unknown =
-            || ApiError::Refused("M_NOT_FOUND".into(), "it refers to a message that the bridge does not know".into());
+            || ApiError::Refused("M_NOT_FOUND".into(), "the referenced message is unknown to the bridge".into());
         match (&post.retracts, &post.reactions) {
             (Some(target), _) => {
                 self.redact(&link, &user, &event_of(target).ok_or_else(unknown)?, &transaction).await?
@@ -116,7 +116,7 @@ impl Service {
             Some(url) => self
                 .copy_file(user, url)
                 .await
-                .inspect_err(|reason| tracing::info!(reason, "a file for Matrix stays a link"))
+                .inspect_err(|reason| tracing::info!(reason, "cannot copy a file to Matrix; sending its link instead"))
                 .ok(),
             None => None,
         };
@@ -141,7 +141,7 @@ impl Service {
         Ok(())
     }
 
-    /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (T47).
+    /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (threat T47).
     async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
         let (status, bytes) =
             vesta_common::http::send(self.file_client.request(Method::GET, url)?, FILE_BYTES_MAX).await?;

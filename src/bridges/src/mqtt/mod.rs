@@ -28,9 +28,9 @@ use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
 use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
 
-/// The most published messages that may await the broker's acknowledgement.
+/// The maximum number of published messages that may await the broker's acknowledgement.
 const UNACKED_MAX: u16 = 20;
-/// The most entries in `expected_echoes`.
+/// The maximum number of entries in `expected_echoes`.
 const ECHOES_MAX: usize = 10_000;
 /// The packet id of SUBSCRIBE. Published messages use lower ids.
 const SUBSCRIBE_ID: u16 = u16::MAX;
@@ -89,9 +89,9 @@ pub(crate) struct Mqtt {
     /// The bridge's own QoS 1 messages that the broker has not acknowledged.
     unacked: VecDeque<Message>,
     last_id: u16,
-    /// By topic and payload hash, how many copies of the bridge's own messages an MQTT 3.1.1 broker will send back.
+    /// The number of the bridge's own messages that an MQTT 3.1.1 broker has yet to echo back, keyed by topic and payload hash.
     expected_echoes: HashMap<(String, Vec<u8>), u32>,
-    /// The last payload of each status topic, and of each topic that the bridge has retained.
+    /// The last payload of each status topic. `retained` has the hash of the bridge's last retained payload for each topic.
     statuses: BoundedMap<String, Vec<u8>>,
     retained: BoundedMap<String, Vec<u8>>,
 }
@@ -100,7 +100,7 @@ pub(crate) struct Mqtt {
 #[derive(Default)]
 struct Session {
     output: Vec<u8>,
-    /// The most unacknowledged messages on this connection. Zero until the broker has accepted the connection.
+    /// The maximum number of unacknowledged messages on this connection. Zero until the broker has accepted the connection.
     window: usize,
     /// The received packet ids, each with the number of the XMPP action that must finish before the packet is acknowledged.
     to_acknowledge: VecDeque<(u16, u64)>,
@@ -241,7 +241,7 @@ impl Mqtt {
             }
             Packet::Acknowledged { id, refusal } => {
                 self.unacked.retain(|it| it.id != Some(id));
-                refusal.iter().for_each(|reason| xmpp.status.drop_message(&format!("the broker refuses it: {reason}")));
+                refusal.iter().for_each(|reason| xmpp.status.drop_message(&format!("the broker refused the message: {reason}")));
             }
             Packet::Publish(message) => {
                 let mut last = 0;

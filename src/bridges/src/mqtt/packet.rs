@@ -11,7 +11,7 @@ use super::Version;
 
 /// The largest accepted payload. A message with a larger one is dropped.
 pub(super) const PAYLOAD_BYTES_MAX: usize = 64 * 1024;
-/// The most bytes of a packet that are parsed: enough for the longest topic, some properties, and detecting an oversized payload.
+/// A packet is parsed up to this length: enough for the longest topic, some properties, and detecting an oversized payload.
 const PACKET_BYTES_MAX: usize = 4 * PAYLOAD_BYTES_MAX;
 pub(super) const KEEP_ALIVE_SECONDS: u16 = 30;
 /// How many unacknowledged messages the broker may send. Only MQTT 5 can announce this limit.
@@ -29,7 +29,7 @@ pub(super) struct Message {
 }
 
 pub(super) enum Packet {
-    /// CONNACK, with the most unacknowledged messages that the broker accepts, and whether it has kept the session.
+    /// CONNACK, with the maximum number of unacknowledged messages that the broker accepts, and whether it has kept the session.
     Connected {
         window: u16,
         has_session: bool,
@@ -123,7 +123,7 @@ impl Version {
         in_version!(self, it => it::Pingreq::new().to_continuous_buffer())
     }
 
-    /// The outer error is a malformed packet, and the inner one the broker's refusal.
+    /// Decodes one packet. The outer error is a malformed packet, and the inner one the broker's refusal.
     fn parse(self, header: u8, body: &[u8]) -> Result<Result<Packet, String>, MqttError> {
         let refused = |failures: Vec<bool>| Packet::Subscribed {
             refused: (0..failures.len()).filter(|at| failures[*at]).collect(),
@@ -163,7 +163,7 @@ impl Version {
             }
             (14, _) => {
                 return Ok(Err(format!(
-                    "the broker ends the connection: {:?}",
+                    "the broker closed the connection: {:?}",
                     v5_0::Disconnect::parse(body)?.0.reason_code()
                 )));
             }

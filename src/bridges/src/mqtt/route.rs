@@ -210,7 +210,7 @@ impl Route {
             (Target::Node(own_service, own_node), Event::Item { service, node, payload })
                 if (own_service, own_node) == (service, node) =>
             {
-                // An item may name a topic below the route's.
+                // An item's `topic` attribute may select a subtopic of the route's topic.
                 let named = payload.attribute("topic").filter(|it| {
                     payload.namespace() == NAMESPACE && is_valid_topic(it) && it.starts_with(&format!("{topic}/"))
                 });

@@ -74,7 +74,7 @@ impl Xmpp {
                 }
             },
         };
-        let busy = StanzaError::new(Condition::ResourceConstraint).with_text("The other network does not keep up.");
+        let busy = StanzaError::new(Condition::ResourceConstraint).with_text("The other network is too slow.");
         if self.emit(event) { None } else { stanza.error(&busy) }
     }
 

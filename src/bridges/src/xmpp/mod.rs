@@ -6,8 +6,8 @@
 //! | file | subject |
 //! |---|---|
 //! | `incoming`, `post` | from stanzas to events; the parts of a room message |
-//! | `outbox` | actions, repeated until the server confirms them |
-//! | `rooms` | the occupants that stand for the bridge and for foreign people |
+//! | `outbox` | actions, retried until the server confirms them |
+//! | `rooms` | the room occupants that represent the bridge and remote users |
 
 mod incoming;
 mod outbox;
@@ -39,7 +39,7 @@ use crate::recent::BoundedMap;
 use crate::{Status, names, protocol};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
-/// The capacity of the event queue, and of the action queue (P7).
+/// The capacity of the event queue, and of the action queue (guarantee P7).
 const QUEUED_MAX: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -89,7 +89,8 @@ pub(crate) struct Xmpp {
     finished: watch::Sender<u64>,
 }
 
-/// Returns the handle, its events, and the future that does the work and ends if the server refuses the bridge.
+/// Creates a bridge's XMPP side. Returns its handle, its events, and the future that runs the connection. That future ends if the
+/// server refuses the bridge.
 pub(crate) fn prepare(
     config: &ComponentConfig,
     rooms: Vec<RoomConfig>,
@@ -217,7 +218,7 @@ impl Xmpp {
     fn emit(&self, event: Event) -> bool {
         self.events
             .try_send(event)
-            .inspect_err(|_| self.status.drop_message("too many messages wait for the other network"))
+            .inspect_err(|_| self.status.drop_message("too many messages are queued for the other network"))
             .is_ok()
     }
 
@@ -227,7 +228,7 @@ impl Xmpp {
             self.wait_until_connected().await;
             problems.mark_unchanged();
             if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.report()).await {
-                tracing::debug!(%error, "the server does not take the bridge's report; only Vesta does");
+                tracing::debug!(%error, "the server did not accept the bridge's status report; only Vesta supports it");
             }
             // Report again when the problems change, or after the interval.
             let _ = tokio::time::timeout(REPORT_INTERVAL, problems.changed()).await;

@@ -16,7 +16,7 @@ use super::{RemoteUser, Xmpp, new_id};
 
 const BATCH_SIZE: usize = 512;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// The most retries of an action that a connected server refuses with a temporary error.
+/// The maximum number of retries of an action that a connected server refuses with a temporary error.
 const ATTEMPTS_MAX: u32 = 10;
 /// The key of the status problem that is reported while an action is retried.
 const DELIVERY_PROBLEM: &str = "delivery to XMPP";
@@ -118,7 +118,7 @@ impl Xmpp {
                 permit.send(action);
                 state.last_queued += 1;
             }
-            None => self.status.drop_message("too many messages wait for the XMPP server"),
+            None => self.status.drop_message("too many messages are queued for the XMPP server"),
         }
         state.last_queued
     }
@@ -139,7 +139,7 @@ impl Xmpp {
     /// Waits until all actions so far are finished.
     pub(crate) async fn flush(&self) {
         let queued = self.state.lock().last_queued;
-        // The sender lives as long as `self`.
+        // This cannot fail, because `self` owns the watch channel's sender.
         let _ = self.finished().wait_for(|finished| *finished >= queued).await;
     }
 
@@ -175,7 +175,7 @@ impl Xmpp {
                 true
             }
             Some(error) => {
-                self.status.drop_message(&format!("the XMPP server refuses it: {error}"));
+                self.status.drop_message(&format!("the XMPP server refused the stanza: {error}"));
                 false
             }
         });

@@ -16,7 +16,7 @@ use super::{Post, Xmpp, new_id};
 use crate::names;
 use crate::recent::BoundedMap;
 
-/// The most remote users in one room. The room sends a copy of every stanza to each of them.
+/// The maximum number of remote users in one room. The room sends a copy of every stanza to each of them.
 const BRIDGED_OCCUPANTS_MAX: usize = 500;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REJOIN_INTERVAL: Duration = Duration::from_secs(3);

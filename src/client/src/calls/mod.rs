@@ -104,7 +104,7 @@ impl Proposal {
     }
 }
 
-/// Withdraws a proposal when it is dropped.
+/// A guard that retracts the call proposal when it is dropped.
 struct RetractGuard<'a>(&'a Client, Option<Envelope>);
 
 impl Drop for RetractGuard<'_> {
@@ -230,7 +230,7 @@ impl Call {
             .iter()
             .find(|it| it.attribute("name") == Some(mid))
             .and_then(|it| it.child(sdp::ICE, "transport"));
-        let own = transport.ok_or_else(|| Error::Malformed(format!("the own SDP has no section {mid:?}")))?;
+        let own = transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
         let Some(candidate) =
             sdp::candidate_to_jingle(candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:"))
         else {

@@ -237,7 +237,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         match stream {
             Some(mut stream) => transfer.run_until_terminated(file.write_to(&mut stream, options)).await?,
             None if action_of(&accepted) == "transport-reject" => {
-                return Err(TransferError::Unsupported("no transport reaches the recipient".into()));
+                return Err(TransferError::Unsupported("no transport could connect to the recipient".into()));
             }
             None => {
                 transfer

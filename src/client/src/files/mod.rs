@@ -2,7 +2,7 @@
 //!
 //! Files are streamed in chunks. To cancel a transfer, drop its future, which also tells the peer. A received file is checked against its
 //! size and its hash. Peer-to-peer transfers use SOCKS5 (XEP-0065, 0260) and fall back to the XMPP stream (XEP-0047, 0261). Neither is
-//! encrypted end to end, and SOCKS5 not at all.
+//! encrypted end to end, and SOCKS5 streams are plaintext.
 //!
 //! ```no_run
 //! # async fn example(client: vesta_client::Client) -> Result<(), vesta_client::files::TransferError> {

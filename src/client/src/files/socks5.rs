@@ -115,7 +115,7 @@ impl OfferedHosts {
                 id: random::id(),
                 priority: 126 << 16,
             });
-            // Jingle implementations disagree on the order of the two JIDs.
+            // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the hash.
             listener.spawn(accept_direct_connection(
                 socket,
                 [address.clone(), bytestreams::address(sid, peer, &own_jid)],
