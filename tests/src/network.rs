@@ -99,7 +99,7 @@ impl Network {
     /// The test is not in a sandbox.
     pub fn add_host_name(&self, name: &str, host: &Host) {
         let mut names = File::options().append(true).open("/etc/hosts").expect("a file of the test's own");
-        writeln!(names, "{} {name}", host.address).expect("it can be written");
+        writeln!(names, "{} {name}", host.address).expect("the file is writable");
     }
 
     /// Every host.
@@ -187,7 +187,7 @@ impl Host {
         let rules = run(self.command("nft").args(["list", "table", "inet", "faults"]), "");
         let words: Vec<_> = rules.split_whitespace().collect();
         let counts = words.windows(2).filter(|pair| pair[0] == "packets");
-        counts.map(|pair| pair[1].parse::<u64>().expect("nft counts in numbers")).sum()
+        counts.map(|pair| pair[1].parse::<u64>().expect("nft prints a number")).sum()
     }
 }
 
@@ -195,8 +195,8 @@ impl Host {
 fn run(command: &mut Command, input: &str) -> String {
     let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = spawned.expect("ip and nft are installed (Debian: iproute2, nftables)");
-    child.stdin.take().expect("it is piped").write_all(input.as_bytes()).expect("it reads its input");
-    let output = child.wait_with_output().expect("it can be waited for");
+    child.stdin.take().expect("the stream is piped").write_all(input.as_bytes()).expect("the command reads its input");
+    let output = child.wait_with_output().expect("the child process can be awaited");
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
@@ -252,7 +252,7 @@ while True:
             let [one, two, three] = &hosts;
             let _echoes = hosts.each_ref().map(Echo::start_on);
             for host in &hosts {
-                until("everybody to listen", async || can_connect(one, host).then_some(())).await;
+                until("every echo server to listen", async || can_connect(one, host).then_some(())).await;
             }
             assert_eq!(network.dropped_packets(), 0);
 
@@ -276,15 +276,15 @@ while True:
             let host = network.add_host("one");
             let _echo = Echo::start_on(&host);
             let address = (host.address, 7);
-            let mut connection = until("it to listen", async || TcpStream::connect(address).await.ok()).await;
+            let mut connection = until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;
             let mut echo = async |length: usize| {
-                connection.write_all(&vec![7; length]).await.expect("it is open");
-                connection.read_exact(&mut vec![0; length]).await.expect("it is open");
+                connection.write_all(&vec![7; length]).await.expect("the connection is open");
+                connection.read_exact(&mut vec![0; length]).await.expect("the connection is open");
             };
             echo(1000).await;
             network.inject_loss(Loss::LargerThan(600));
             echo(100).await;
-            assert_eq!(network.dropped_packets(), 0, "small ones pass");
+            assert_eq!(network.dropped_packets(), 0, "small packets are not dropped");
             let heal = async {
                 wait_for_evidence("a large packet is lost", async || (network.dropped_packets() > 0).then_some(()))
                     .await;

@@ -66,9 +66,9 @@ impl Receiver {
             (bind().await, bind().await, Store::default(), JoinSet::new());
         let [http, grpc] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
         let routes = axum::Router::new().fallback(post).with_state(store.clone());
-        tasks.spawn(async { axum::serve(http_listener, routes).await.expect("it serves") });
+        tasks.spawn(async { axum::serve(http_listener, routes).await.expect("the receiver runs") });
         let server = Server::builder().add_service(TraceServiceServer::new(store.clone()));
-        tasks.spawn(async { server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("it serves") });
+        tasks.spawn(async { server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("the receiver runs") });
         Self { http, grpc, store, _tasks: tasks }
     }
 

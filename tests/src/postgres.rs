@@ -145,7 +145,7 @@ impl Server {
 
     /// The postmaster's process id.
     fn postmaster_pid(&self) -> String {
-        let file = std::fs::read_to_string(self.pid_file()).expect("it runs");
+        let file = std::fs::read_to_string(self.pid_file()).expect("the process runs");
         file.lines().next().expect("its first line is the process id").to_owned()
     }
 
@@ -208,7 +208,7 @@ impl Server {
     pub async fn disable_synchronous_standby(url: &str) {
         let (_, name) = url.rsplit_once('/').expect("a URL with a database");
         let sql = format!("ALTER DATABASE {name} SET synchronous_commit = local");
-        let status = psql(url, &sql).wait().await.expect("it can be waited for");
+        let status = psql(url, &sql).wait().await.expect("the child process can be awaited");
         assert!(status.success(), "{sql} is refused");
     }
 

@@ -110,7 +110,7 @@ impl Process {
     /// # Panics
     /// The signal cannot be sent.
     pub async fn kill(&mut self) {
-        within("the end of a killed process", self.child.kill()).await.expect("it is ours to kill");
+        within("the end of a killed process", self.child.kill()).await.expect("the test may kill its own child");
     }
 
     /// Sends a signal: `TERM`, `STOP`, `CONT`.
@@ -138,7 +138,7 @@ impl Process {
     /// # Panics
     /// The process does not exit.
     pub async fn wait_for_exit(&mut self) -> ExitStatus {
-        within(&format!("the end of {}", self.name), self.child.wait()).await.expect("it can be waited for")
+        within(&format!("the end of {}", self.name), self.child.wait()).await.expect("the child process can be awaited")
     }
 
     /// Whether the process is still running.
@@ -181,7 +181,7 @@ impl Process {
     }
 
     fn memory_field(&self, kind: &str) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).expect("it runs");
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).expect("the process runs");
         let line = status.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(':'));
         let kibibytes: u64 = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).expect("a number");
         kibibytes * 1024
@@ -246,12 +246,12 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
     command.envs(variables.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
-    let mut stdin = child.stdin.take().expect("it is piped");
+    let mut stdin = child.stdin.take().expect("the stream is piped");
     // A command that does not read its input may already have closed the pipe.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
     let output = within(&format!("vesta {}", arguments.join(" ")), child.wait_with_output()).await;
-    let output = output.expect("it can be waited for");
+    let output = output.expect("the child process can be awaited");
     Output {
         code: output.status.code(),
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),

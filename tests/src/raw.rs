@@ -22,7 +22,7 @@ impl RawConnection<TcpStream> {
     /// # Panics
     /// The connection is refused.
     pub async fn connect(address: SocketAddr) -> Self {
-        Self(within("a TCP connection", TcpStream::connect(address)).await.expect("somebody listens"))
+        Self(within("a TCP connection", TcpStream::connect(address)).await.expect("the server listens"))
     }
 }
 
@@ -36,7 +36,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> RawConnection<T> {
     /// Reads until `end` has arrived or the connection is closed.
     pub async fn read_until(&mut self, end: &str) -> String {
         let mut all = Vec::new();
-        within(&format!("the server to say {end:?}"), async {
+        within(&format!("the server to send {end:?}"), async {
             let mut buffer = [0; 4096];
             while !String::from_utf8_lossy(&all).contains(end) {
                 match self.0.read(&mut buffer).await {

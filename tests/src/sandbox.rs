@@ -38,11 +38,11 @@ pub fn run(test: impl Future<Output = ()>) {
         let mut command = unshare(test_binary.to_str().expect("a plain path"));
         command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(SANDBOX_VARIABLE, "1");
         let mut child = command.stdout(Stdio::piped()).spawn().expect("unshare has run before");
-        let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
+        let mut lines = BufReader::new(child.stdout.take().expect("the stream is piped")).lines();
         while let Ok(Some(line)) = lines.next_line().await {
             println!("{line}");
         }
-        let status = child.wait().await.expect("it can be waited for");
+        let status = child.wait().await.expect("the child process can be awaited");
         assert!(status.success(), "{name} has failed in its sandbox: see above");
     });
 }

@@ -189,7 +189,7 @@ proptest! {
             })
             .collect();
         let written = Element::new("urn:x", "x").with("a", &text).with_text(&text).to_bytes("");
-        let read = Element::parse(&written).expect("what we write is XML");
+        let read = Element::parse(&written).expect("the output is well-formed");
         prop_assert_eq!(read.attribute("a"), Some(expected.as_str()));
         prop_assert_eq!(read.text(), expected);
         let mut escaped = Vec::new();

@@ -21,7 +21,7 @@ const MANAGERS_MAX: usize = 6;
 const ROUTERS: usize = 3;
 /// The port that routers listen on when each has its own host.
 pub const INTERNAL_PORT: u16 = 5280;
-/// Fewer shards than the default: elections of many groups take a debug build a while.
+/// The number of shards. It is below the default, because a debug build is slow to elect leaders for many Raft groups.
 pub const SHARDS: i64 = 8;
 
 /// A running test cluster, with one process per node.
@@ -36,7 +36,7 @@ pub struct Cluster {
     pub certificates: NodeCertificates,
     factory: NodeFactory,
     directory: TempDir,
-    /// The permit to run, held for the cluster's lifetime.
+    /// The permit that limits concurrent test clusters. It is released when the cluster is dropped.
     _permit: Option<SemaphorePermit<'static>>,
 }
 
@@ -48,7 +48,7 @@ static CLUSTER_PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
 
 /// Waits for a permit to run another cluster. Dropping the permit releases it.
 pub(crate) async fn acquire_cluster_permit() -> SemaphorePermit<'static> {
-    CLUSTER_PERMITS.acquire().await.expect("it is never closed")
+    CLUSTER_PERMITS.acquire().await.expect("the semaphore is never closed")
 }
 
 /// A node of a cluster.
@@ -61,7 +61,7 @@ pub struct Node {
     pub http: SocketAddr,
     /// The address for connections from other nodes. Only session routers have one.
     pub internal: Option<SocketAddr>,
-    /// Where the node runs. A change takes effect at its next start.
+    /// The node's network host, environment and binary. A change takes effect at its next start.
     pub place: ProcessOptions,
     role: &'static str,
     directory: PathBuf,
@@ -107,7 +107,8 @@ impl Cluster {
         Self::start_with_placement(ROUTERS, options, database, place).await
     }
 
-    /// Starts a cluster with `routers` routers on `database`. `place` maps each node's name to where it runs.
+    /// Starts a cluster with `routers` routers on `database`. `process_options` gives each node's host, environment and binary, by node
+    /// name.
     ///
     /// # Panics
     /// The cluster does not become ready.
@@ -207,7 +208,7 @@ impl Cluster {
     /// # Panics
     /// The cluster does not settle.
     pub async fn wait_until_settled(&mut self) {
-        until("every shard to be in its place", async || {
+        until("shard placement to settle", async || {
             let running: Vec<_> =
                 self.routers.iter_mut().filter_map(|it| it.process.is_running().then(|| it.data_directory())).collect();
             let status = Status::query(running.first().expect("a router runs")).await?;

@@ -6,7 +6,8 @@ use std::sync::Mutex;
 
 use crate::network::Host;
 
-/// Below the ephemeral range, so that no outgoing connection takes a port between its allocation and its use.
+/// The ports to allocate. They are below the ephemeral range, so that no outgoing connection takes a port between its allocation and its
+/// use.
 const PORTS: Range<u16> = 10_000..20_000;
 const BLOCK_SIZE: u16 = 50;
 

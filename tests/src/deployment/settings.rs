@@ -14,7 +14,7 @@ pub struct Options {
     pub hosts: Vec<String>,
     /// TOML that overrides the configuration of every process.
     pub overrides: String,
-    /// TOML for the keys that the test harness does not set.
+    /// Base configuration in TOML. The harness's own settings and the overrides take precedence over it.
     pub base: String,
     /// TOML that overrides the configuration of a single node, keyed by the node's name.
     pub node_overrides: std::collections::BTreeMap<String, String>,

@@ -92,7 +92,7 @@ groups
   meta       leader 1 in term 1, voters 1 4
   shard 0    leader 1 in term 3, voters 1 4, 7 sessions
   shard 1    NO LEADER in term 3, voters 1 to become 1 4";
-        let status = text.lines().try_fold(Status::default(), Status::parse_line).expect("it has the right form");
+        let status = text.lines().try_fold(Status::default(), Status::parse_line).expect("the status parses");
         assert_eq!((status.shards.clone(), status.is_settled), (vec![vec![1, 4], vec![1]], true));
         assert_eq!(status.terms, [1, 3, 3]);
         assert_eq!(

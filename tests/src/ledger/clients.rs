@@ -41,7 +41,7 @@ const REVERSE_READ_EVERY: u32 = 4;
 const OFFLINE_RECIPIENT_EVERY: usize = 5;
 /// While a client is stalled (not reading), one in this many messages goes to a recipient other than that client.
 const OTHER_RECIPIENT_EVERY: usize = 4;
-/// Means that no client is stalled. No offline account has this number.
+/// The value of `stalled_account` while no client is stalled. No offline account has this number.
 const NO_ACCOUNT: u32 = 0;
 
 /// All clients of a run.
@@ -102,19 +102,19 @@ struct LatencyTracker {
 
 impl LatencyTracker {
     fn record_send(&self, line: Line) {
-        self.in_flight.lock().expect("nobody panics with it").insert(line, Instant::now());
+        self.in_flight.lock().expect("the mutex is not poisoned").insert(line, Instant::now());
     }
 
     fn record_arrival(&self, line: Line) {
-        if let Some(sent) = self.in_flight.lock().expect("nobody panics with it").remove(&line) {
-            self.samples.lock().expect("nobody panics with it").push((line, sent.elapsed()));
+        if let Some(sent) = self.in_flight.lock().expect("the mutex is not poisoned").remove(&line) {
+            self.samples.lock().expect("the mutex is not poisoned").push((line, sent.elapsed()));
         }
     }
 }
 
 impl EventRecord {
     fn add(&self, event: history::Event) {
-        self.events.lock().expect("nobody panics with it").push(event);
+        self.events.lock().expect("the mutex is not poisoned").push(event);
     }
 }
 
@@ -168,7 +168,7 @@ impl Clients {
     async fn log_in_member(&mut self, number: u32) {
         let config =
             Config { management: Some(Management { resend: true, ..Management::default() }), ..self.config(number) };
-        let (client, events) = within("a member to log in", Client::connect(config)).await.expect("it is let in");
+        let (client, events) = within("a member to log in", Client::connect(config)).await.expect("the server accepts the client");
         let record = Arc::new(EventRecord::default());
         let contact = account(number ^ 1);
         let recorders = (record.clone(), self.latencies.clone());
@@ -211,7 +211,7 @@ impl Clients {
     /// The login fails.
     pub async fn start_stalled_client(&self) -> StalledClient {
         let number = self.workload.pairs * 2;
-        let mut player = Player::logged_in("the deaf one", self.config(number)).await;
+        let mut player = Player::logged_in("the stalled client", self.config(number)).await;
         player.send(&format!("<enable xmlns='{}'/><presence/>", ns::STREAM_MANAGEMENT)).await;
         self.stalled_account.store(number, Ordering::Relaxed);
         StalledClient { _player: player, stalled_account: self.stalled_account.clone() }
@@ -244,14 +244,14 @@ impl Clients {
 
     /// The end-to-end latency of each message that has arrived since the last call.
     pub fn take_latencies(&self) -> Vec<Duration> {
-        let samples = std::mem::take(&mut *self.latencies.samples.lock().expect("nobody panics with it"));
+        let samples = std::mem::take(&mut *self.latencies.samples.lock().expect("the mutex is not poisoned"));
         samples.into_iter().map(|(_, time)| time).collect()
     }
 
     /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Clients::take_latencies`].
     pub fn max_latency_per_pair(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
-        for (line, time) in self.latencies.samples.lock().expect("nobody panics with it").iter() {
+        for (line, time) in self.latencies.samples.lock().expect("the mutex is not poisoned").iter() {
             let slowest = slowest.entry(line.from / 2).or_default();
             *slowest = time.max(slowest).to_owned();
         }
@@ -316,7 +316,7 @@ impl Clients {
         let mut history = History::default();
         for number in 0..self.workload.pairs * 2 {
             let record = &self.members[number as usize].record;
-            let events = record.events.lock().expect("nobody panics with it").clone();
+            let events = record.events.lock().expect("the mutex is not poisoned").clone();
             history.0.insert(number, Account { events, ..Account::default() });
         }
         for member in self.members.drain(..) {
@@ -350,13 +350,13 @@ impl Clients {
             let config = Config { resource: Some("auditor".into()), ..self.config(number) };
             let (run_id, permits) = (self.run_id.clone(), permits.clone());
             readers.spawn(async move {
-                let _permit = permits.acquire().await.expect("it is never closed");
+                let _permit = permits.acquire().await.expect("the semaphore is never closed");
                 (number, read_archive(config, &run_id, number).await)
             });
         }
         while let Some(read) = readers.join_next().await {
-            let (number, (archive, backwards)) = read.expect("an auditor reads to the end");
-            let account = history.0.get_mut(&number).expect("it was asked for");
+            let (number, (archive, backwards)) = read.expect("the archive reader finishes");
+            let account = history.0.get_mut(&number).expect("the account is in the history");
             (account.archive, account.reverse_ids) = (archive, backwards);
         }
     }
@@ -365,7 +365,7 @@ impl Clients {
     /// reports any that are missing.
     async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<Line>) -> Vec<history::Event> {
         let (client, mut events) =
-            within("somebody to log in", Client::connect(self.config(number))).await.expect("it is let in");
+            within("an offline account to log in", Client::connect(self.config(number))).await.expect("the server accepts the client");
         client.set_available().await.expect("there is a session");
         let last = Line { from: number, to: number, sequence: 1 };
         client.send(message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
@@ -373,7 +373,7 @@ impl Clients {
         expected.insert(last);
         let reading = async {
             while !expected.is_empty() {
-                let Event::Message(message) = events.next().await.expect("the client goes on") else { continue };
+                let Event::Message(message) = events.next().await.expect("the client keeps running") else { continue };
                 let event = received_event(&message, &self.run_id);
                 if let history::Event::Received(line) = &event {
                     expected.remove(line);
@@ -384,14 +384,14 @@ impl Clients {
         if timeout(WAIT_TIMEOUT, reading).await.is_err() {
             println!("timed out waiting for {} messages to account {number}", expected.len());
         }
-        within("somebody to leave", client.close()).await;
+        within("an offline account to log out", client.close()).await;
         seen
     }
 }
 
 /// Reads the whole archive. For some accounts, also reads its ids in reverse order.
 async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
-    let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("it is let in");
+    let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
     let mut rows = Vec::new();
     let mut pager = client.archive().page_size(100).catch_up(None);
     while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
@@ -504,7 +504,7 @@ async fn record_events(
                 if let Some(line) = message.id.as_deref().and_then(Line::from_id) {
                     if record.bounced.fetch_add(1, Ordering::Relaxed) == 0 {
                         let condition = stanza::error(&message).map(|error| error.condition);
-                        println!("{} is the first one of its sender that is refused: {condition:?}", line.id());
+                        println!("{} is its sender's first bounced message: {condition:?}", line.id());
                     }
                     record.add(history::Event::Bounced(line));
                 }
@@ -548,7 +548,7 @@ async fn record_events(
                 let _ = client.set_available().await;
             }
             Event::Ended { reason, unacknowledged } => {
-                panic!("the contact of {contact} has given up with {} messages open: {reason}", unacknowledged.len());
+                panic!("the contact of {contact} gave up with {} unacked messages: {reason}", unacknowledged.len());
             }
             _ => {}
         }

@@ -1,4 +1,4 @@
-//! A line of the ledger: one message, identified by its sender, recipient and sequence number.
+//! The messages that the ledger test sends. Each body is derived from the message's identity, so any alteration is detected.
 
 /// A test message, identified by its sender, recipient and sequence number. Accounts are identified by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -34,7 +34,7 @@ impl Line {
         format!("ledger {run_id} {} {filler}", self.id())
     }
 
-    /// Parses a message's body into its line.
+    /// Parses a message's body.
     ///
     /// # Errors
     /// Returns the text if it is not an unaltered test message of this run.

@@ -2,18 +2,18 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`line`](mod@line) | an identifiable message in which any alteration is detected |
+//! | [`test_message`] | an identifiable message in which any alteration is detected |
 //! | [`history`] | the events that all clients recorded |
 //! | [`check`](mod@check) | the rules, as functions over a history; no I/O |
-//! | [`clients`] | the clients: they write, read, and record |
-//! | [`rooms`] | room occupants that write, read, and record |
+//! | [`clients`] | chat clients that send messages and record their events |
+//! | [`rooms`] | room occupants that send messages and record their events |
 //! | [`visitors`] | clients that log in and leave again, one after the other |
 //! | [`relay`] | connections that can be cut |
 //! | [`nemesis`] | the faults, each with a check that it took effect |
 //! | [`partition`] | the faults of the network between the nodes |
 //!
 //! A run has one of three results: the history is correct; it breaks a rule ([`check::Violation`]); or the run is *invalid*, because there
-//! was too little traffic or a fault did not take effect. An invalid run proves nothing, and panics with that word.
+//! was too little traffic or a fault did not take effect. An invalid run panics with "the run is invalid".
 
 pub mod check;
 pub mod clients;
@@ -31,7 +31,7 @@ pub mod visitors;
 /// The variable is set and is not a number.
 pub fn number_from_env(name: &str, default: u64) -> u64 {
     match std::env::var(name) {
-        Ok(value) => value.parse().unwrap_or_else(|_| panic!("{name} is no number: {value}")),
+        Ok(value) => value.parse().unwrap_or_else(|_| panic!("{name} is not a number: {value}")),
         Err(_) => default,
     }
 }

@@ -12,37 +12,37 @@ use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
 use crate::{http, postgres};
 
-/// A fault. The number in brackets refers to the design's list of faults.
+/// A fault. Ids such as F6 refer to the faults in `docs/developers/threats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The connection manager with the most clients is killed (F1), and restarts once all its clients have moved to another.
+    /// The connection manager with the most clients is killed (fault F1), and restarts once all its clients have moved to another.
     KillManager,
-    /// The router that leads the most shards is killed (F2).
+    /// The router that leads the most shards is killed (fault F2).
     KillLeader,
-    /// The connection manager with the most clients and the router that leads the most shards are killed at once (F3).
+    /// The connection manager with the most clients and the router that leads the most shards are killed at once (fault F3).
     KillManagerAndLeader,
-    /// All routers but the one that leads the most shards are killed, and restart once every client has noticed (F4).
+    /// All routers but the one that leads the most shards are killed, and restart once every client has noticed (fault F4).
     KillMajority,
-    /// The database crashes (F11).
+    /// The database crashes (fault F11).
     CrashDatabase,
-    /// The database crashes, and before it is back the router that leads the most shards is killed (F11 and F2). That router's unstored
-    /// data is lost.
+    /// The database crashes, and before it is back the router that leads the most shards is killed (faults F11 and F2). That router's
+    /// unstored data is lost.
     KillLeaderWithoutDatabase,
-    /// The router that leads the most shards is paused, then continued (F9).
+    /// The router that leads the most shards is paused, then continued (fault F9).
     PauseLeader,
-    /// The connection manager with the most clients is paused (F9), and continued once all its clients have moved to another.
+    /// The connection manager with the most clients is paused (fault F9), and continued once all its clients have moved to another.
     PauseManager,
     /// The connections of the clients of one connection manager are cut.
     CutClients,
     /// All connections to the router that leads the most shards are cut: those of connection managers and of other routers.
     CutLinks,
-    /// The database delays every write by some seconds (F13).
+    /// The database delays every write by some seconds (fault F13).
     SlowDatabase,
-    /// The database process through which a router writes is paused (F13), and continued once a backlog has built up.
+    /// The database process through which a router writes is paused (fault F13), and continued once a backlog has built up.
     StopWriter,
-    /// All connection managers are killed, and all clients come back at once (F21).
+    /// All connection managers are killed, and all clients come back at once (fault F21).
     KillManagers,
-    /// A client reads nothing, until it is so far behind that its session ends (F20).
+    /// A client reads nothing, until it is so far behind that its session ends (fault F20).
     StalledClient,
 }
 
@@ -106,7 +106,7 @@ pub struct ElectionMonitor {
 }
 
 impl ElectionMonitor {
-    /// Starts counting.
+    /// Records each Raft group's current term as the baseline.
     pub async fn start(cluster: &Cluster) -> Self {
         Self { initial_terms: cluster.status().await.terms, started_at: Instant::now() }
     }
@@ -116,7 +116,7 @@ impl ElectionMonitor {
     /// # Panics
     /// A group has had too many elections.
     pub async fn assert_no_storm(self, cluster: &Cluster) {
-        /// This many new terms of one group per minute are an election storm (F7).
+        /// This many new terms of one group per minute are an election storm (fault F7).
         const STORM_TERMS_PER_MINUTE: u64 = 6;
         let (before, now, time) = (self.initial_terms, cluster.status().await.terms, self.started_at.elapsed());
         let most = now.iter().zip(&before).map(|(now, before)| now.saturating_sub(*before)).max().unwrap_or(0);
@@ -276,7 +276,7 @@ impl Testbed {
         let unacked = |clients: &Clients| clients.submitted().saturating_sub(clients.acked());
         let (before, acked) = (unacked(&self.clients), self.clients.acked());
         let stopped = postgres::Server::suspend_writer(&self.url).await;
-        wait_for_evidence("the accounts of other shards go on", async || {
+        wait_for_evidence("the accounts of other shards make progress", async || {
             (self.clients.acked() > acked + BACKLOG_MESSAGES).then_some(())
         })
         .await;
@@ -290,7 +290,7 @@ impl Testbed {
     async fn stall_client(&self) {
         let before = self.outbox_overflows().await;
         let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted());
-        wait_for_evidence("much is written to a client that reads nothing", async || {
+        wait_for_evidence("many messages are sent to the stalled client", async || {
             (self.clients.submitted() > written + UNREAD_MESSAGES).then_some(())
         })
         .await;

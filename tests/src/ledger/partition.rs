@@ -11,34 +11,34 @@ use crate::network::{Host, Loss, Network};
 use crate::player::Player;
 use crate::{http, until};
 
-/// A network fault. The number in brackets refers to the design's list of faults.
+/// A network fault. Ids such as F6 refer to the faults in `docs/developers/threats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Partition {
     /// The connection manager with the most clients and the router that leads the most shards are cut off from all others and from
-    /// the database (F6).
+    /// the database (fault F6).
     Minority,
-    /// The router that leads the most shards and the other routers don't reach each other (F6).
+    /// The router that leads the most shards and the other routers don't reach each other (fault F6).
     Router,
     /// The connection manager with the most clients and the router that leads the most shards don't reach each other, and everybody else
-    /// reaches both (F6).
+    /// reaches both (fault F6).
     Link,
-    /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs (F7).
+    /// Packets from the router that leads the most shards to the other routers are lost, while it still receives theirs (fault F7).
     OneWay,
-    /// Two routers don't reach each other, and the third one reaches both (F7).
+    /// Two routers can't reach each other, and the third can reach both (fault F7).
     Bridge,
-    /// Each of five routers reaches only its two neighbours (F7). Used by a separate test.
+    /// Each of five routers reaches only its two neighbours (fault F7). Used by a separate test.
     Ring,
-    /// The router that leads the most shards does not reach the database (F6).
+    /// The router that leads the most shards does not reach the database (fault F6).
     Database,
-    /// No node reaches the database (F6).
+    /// No node reaches the database (fault F6).
     DatabaseIsolated,
-    /// No node reaches Redis (F6).
+    /// No node reaches Redis (fault F6).
     Redis,
-    /// Every twentieth packet is lost, everywhere (F8).
+    /// Every twentieth packet is lost, everywhere (fault F8).
     PacketLoss,
-    /// Large packets are lost, everywhere (F8).
+    /// Large packets are lost, everywhere (fault F8).
     LargePacketLoss,
-    /// Packets are delayed, everywhere (F8).
+    /// Packets are delayed, everywhere (fault F8).
     LowBandwidth,
 }
 
@@ -100,7 +100,7 @@ impl Testbed {
             }
             Partition::Ring => self.arrange_ring(network).await,
             Partition::Database => {
-                network.cut(&router_host, self.database.host.as_ref().expect("it has a host of its own"));
+                network.cut(&router_host, self.database.host.as_ref().expect("the process has its own network host"));
                 self.wait_until_not_ready(&self.cluster.routers[router]).await;
             }
             Partition::DatabaseIsolated => self.isolate_database(network).await,
@@ -123,7 +123,7 @@ impl Testbed {
         }
         let (lost, delayed) = (network.dropped_packets(), network.delayed_packets());
         assert!(lost + delayed > 0, "the run is invalid: {partition:?} dropped and delayed no packet");
-        println!("{partition:?}: {lost} packets were lost and {delayed} waited in {:?}", started_at.elapsed());
+        println!("{partition:?}: {lost} packets were lost and {delayed} delayed in {:?}", started_at.elapsed());
         network.heal();
         self.cluster.wait_until_ready().await;
         self.cluster.wait_until_settled().await;
@@ -160,7 +160,7 @@ impl Testbed {
     }
 
     async fn isolate_database(&self, network: &Network) {
-        network.isolate(&[self.database.host.as_ref().expect("it has a host of its own")]);
+        network.isolate(&[self.database.host.as_ref().expect("the process has its own network host")]);
         join_all(self.cluster.routers.iter().map(|it| self.wait_until_not_ready(it))).await;
         let (submitted, acked) = (self.clients.submitted(), self.clients.acked());
         let waiting = async || (self.clients.submitted() > submitted + MESSAGES_DURING_FAULT).then_some(());
@@ -169,7 +169,7 @@ impl Testbed {
     }
 
     async fn isolate_redis(&self, network: &Network) {
-        network.isolate(&[&host(&self.redis.as_ref().expect("there is one").host)]);
+        network.isolate(&[&host(&self.redis.as_ref().expect("the testbed has a Redis server").host)]);
         self.wait_for_limit_sharing(false).await;
         for manager in 0..self.relays.len() {
             let visitor = self.cluster.access.client(account(0).as_str(), manager);
@@ -192,7 +192,7 @@ impl Testbed {
     /// Waits until more messages from any clients have been acknowledged.
     async fn wait_for_partial_progress(&self) {
         let before = self.clients.acked();
-        wait_for_evidence("others go on", async || {
+        wait_for_evidence("other clients make progress", async || {
             (self.clients.acked() > before + MESSAGES_DURING_FAULT).then_some(())
         })
         .await;
@@ -200,5 +200,5 @@ impl Testbed {
 }
 
 fn host(host: &Option<Host>) -> Host {
-    host.clone().expect("it has a host of its own")
+    host.clone().expect("the process has its own network host")
 }

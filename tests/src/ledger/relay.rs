@@ -26,7 +26,7 @@ impl Relay {
     /// No port is free.
     pub async fn start(target: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = listener.local_addr().expect("it is bound");
+        let address = listener.local_addr().expect("the listener is bound");
         let (target_sender, target_receiver) = watch::channel(target);
         let connections = Arc::new(AtomicUsize::new(0));
         let mut listening = JoinSet::new();
@@ -86,13 +86,13 @@ mod tests {
         crate::run(async {
             let [target, other] =
                 [0; 2].map(|_| std::net::TcpListener::bind("127.0.0.1:0").expect("a free port")).map(|listener| {
-                    listener.set_nonblocking(true).expect("it is ours");
+                    listener.set_nonblocking(true).expect("the test owns the resource");
                     TcpListener::from_std(listener).expect("there is a runtime")
                 });
-            let relay = Relay::start(target.local_addr().expect("it is bound")).await;
-            let mut client = TcpStream::connect(relay.address).await.expect("it listens");
+            let relay = Relay::start(target.local_addr().expect("the listener is bound")).await;
+            let mut client = TcpStream::connect(relay.address).await.expect("the relay listens");
             let (mut server, _) = target.accept().await.expect("a connection");
-            client.write_all(b"Hist").await.expect("it is read");
+            client.write_all(b"Hist").await.expect("the write succeeds");
             let mut read = [0; 4];
             server.read_exact(&mut read).await.expect("four bytes");
             assert_eq!((&read, relay.connections()), (b"Hist", 1));
@@ -100,11 +100,11 @@ mod tests {
             assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
             assert!(matches!(client.read(&mut read).await, Ok(0) | Err(_)));
 
-            let _client = TcpStream::connect(relay.address).await.expect("it listens");
+            let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
             let (mut server, _) = target.accept().await.expect("a connection");
-            relay.redirect_to(other.local_addr().expect("it is bound"));
+            relay.redirect_to(other.local_addr().expect("the listener is bound"));
             assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
-            let _client = TcpStream::connect(relay.address).await.expect("it listens");
+            let _client = TcpStream::connect(relay.address).await.expect("the relay listens");
             other.accept().await.expect("a connection");
         });
     }

@@ -23,11 +23,11 @@ use super::line::Line;
 use crate::deployment::{Access, DOMAIN};
 use crate::{WAIT_TIMEOUT, until, within};
 
-/// The first ledger number of a room. Lower numbers are accounts.
+/// Histories identify accounts and rooms by number. Rooms are numbered from this value, and accounts below it.
 const FIRST_ROOM_NUMBER: u32 = 1_000_000;
 /// The sender number of the probe messages, which every occupant of a room must receive.
 const PROBE_SENDER: u32 = FIRST_ROOM_NUMBER - 1;
-/// How many rooms are filled at the same time, and how many occupants leave.
+/// How many rooms are populated concurrently, and how many occupants log out concurrently.
 const CONCURRENCY: usize = 16;
 
 /// All rooms, with their occupants.
@@ -65,7 +65,7 @@ struct EventRecord {
 
 impl EventRecord {
     fn add(&self, event: history::Event) {
-        self.events.lock().expect("nobody panics with it").push(event);
+        self.events.lock().expect("the mutex is not poisoned").push(event);
     }
 
     fn record_received(&self, line: Line) {
@@ -96,10 +96,10 @@ impl Rooms {
         // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
         all.probe_all().await;
         for occupant in all.rooms.iter().flatten() {
-            occupant.record.membership_changes.lock().expect("nobody panics with it").clear();
+            occupant.record.membership_changes.lock().expect("the mutex is not poisoned").clear();
         }
         all.set_settled(true);
-        println!("everybody is in after {} ms", started_at.elapsed().as_millis());
+        println!("all occupants joined in {} ms", started_at.elapsed().as_millis());
         all
     }
 
@@ -148,7 +148,7 @@ impl Rooms {
             let all_received = async {
                 for occupant in members {
                     let mut last_probe = occupant.record.last_probe.subscribe();
-                    last_probe.wait_for(|last| *last >= sequence).await.expect("somebody reads");
+                    last_probe.wait_for(|last| *last >= sequence).await.expect("the reader task is running");
                 }
             };
             if timeout(WAIT_TIMEOUT, all_received).await.is_err() {
@@ -166,7 +166,7 @@ impl Rooms {
         self.rooms.iter().flatten().map(|it| counter(&it.record).load(Ordering::Relaxed)).sum()
     }
 
-    /// Stops the messages and checks each room's history for each occupant. Also checks that all occupants received the same messages in
+    /// Stops sending and checks each room's history for each occupant. Also checks that all occupants received the same messages in
     /// the same order.
     ///
     /// # Panics
@@ -178,7 +178,7 @@ impl Rooms {
         })
         .await;
         self.probe_all().await;
-        println!("{} messages were counted", self.sum(|it| &it.acked));
+        println!("{} messages were acked", self.sum(|it| &it.acked));
         let mut violations = Vec::new();
         for (room, members) in self.rooms.iter().enumerate() {
             let archive = read_archive(&members[0].room, &self.run_id).await;
@@ -189,12 +189,12 @@ impl Rooms {
                 let received = received_lines(&listener.record);
                 if received != lines {
                     let description =
-                        format!("{} has heard another order than the archive of room {room}", listener.number);
+                        format!("{} received other messages or another order than the archive of room {room}", listener.number);
                     violations.push(Violation { rule: Rule::InOrder, description });
                     violations.extend(check(&history(room_number(room), members, &received, &archive)));
                 }
                 let membership_changes =
-                    listener.record.membership_changes.lock().expect("nobody panics with it").clone();
+                    listener.record.membership_changes.lock().expect("the mutex is not poisoned").clone();
                 let seen = |description: String| format!("{} has seen in room {room}: {description}", listener.number);
                 violations.extend(
                     membership_changes
@@ -214,20 +214,20 @@ impl Rooms {
 /// Describes for a failure message whether the probe was acknowledged, and which occupants did not receive it.
 fn describe_missed_probe(members: &[Occupant], probe: Line) -> String {
     let has_event = |occupant: &Occupant, predicate: &dyn Fn(&history::Event) -> bool| {
-        occupant.record.events.lock().expect("nobody panics with it").iter().any(predicate)
+        occupant.record.events.lock().expect("the mutex is not poisoned").iter().any(predicate)
     };
     let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(line) if *line == probe));
     let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
         let (received, seen) =
-            (received_lines(&it.record), it.record.membership_changes.lock().expect("nobody panics with it").clone());
+            (received_lines(&it.record), it.record.membership_changes.lock().expect("the mutex is not poisoned").clone());
         format!(
-            "\n  {} has heard {} messages, at last {:?}, and has seen {seen:?}",
+            "\n  {} received {} messages, the last being {:?}, and saw {seen:?}",
             it.number,
             received.len(),
             received.last()
         )
     });
-    format!("{}{}", if is_acked { "it was counted" } else { "it was not counted" }, missed.collect::<String>())
+    format!("{}{}", if is_acked { "the probe was acked" } else { "the probe was not acked" }, missed.collect::<String>())
 }
 
 /// Creates a room, and joins its occupants one after the other.
@@ -244,7 +244,7 @@ async fn populate_room(
         let occupant =
             log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, known).await;
         if position == 0 {
-            within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("it opens");
+            within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("the room is unlocked");
         }
         members.push(occupant);
     }
@@ -264,19 +264,19 @@ async fn log_in_and_join(
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: known.clone(), ..config };
-    let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("it is let in");
+    let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
     let record = Arc::new(EventRecord::default());
     let reading = JoinSet::from_iter([record_events(events, run_id, record.clone())]);
     client.set_available().await.expect("there is a session");
     let nick = format!("occupant-{number}");
     let joining = client.join(address, &nick, Join::default());
-    let room = within("an occupant to enter", joining).await.expect("it is let in");
+    let room = within("an occupant to join", joining).await.expect("the server accepts the client");
     Occupant { number, room, client, record, _reading: reading }
 }
 
 /// The messages that an occupant has received, in order.
 fn received_lines(record: &EventRecord) -> Vec<Line> {
-    let events = record.events.lock().expect("nobody panics with it");
+    let events = record.events.lock().expect("the mutex is not poisoned");
     let line = |event: &history::Event| match event {
         history::Event::Received(line) => Some(*line),
         _ => None,
@@ -286,7 +286,7 @@ fn received_lines(record: &EventRecord) -> Vec<Line> {
 
 /// A room's history from one occupant's view.
 fn history(room: u32, members: &[Occupant], received: &[Line], archive: &[Row]) -> History {
-    let events = |occupant: &Occupant| occupant.record.events.lock().expect("nobody panics with it").clone();
+    let events = |occupant: &Occupant| occupant.record.events.lock().expect("the mutex is not poisoned").clone();
     let seen = received.iter().copied().map(history::Event::Received).collect();
     History::for_room(room, members.iter().flat_map(events), seen, archive)
 }
@@ -327,7 +327,7 @@ async fn send_messages(
         record.add(history::Event::Sent(line));
         send_groupchat(&client, &room, line, &run_id)
             .await
-            .unwrap_or_else(|error| panic!("{} can't speak: {error}", line.from));
+            .unwrap_or_else(|error| panic!("{} can't send: {error}", line.from));
         record.submitted.fetch_add(1, Ordering::Relaxed);
         line.sequence += 1;
     }
@@ -346,7 +346,7 @@ async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRe
             }
             Event::Room { event: RoomEvent::Subject { .. }, .. } => {}
             Event::Room { event, .. } if record.is_settled.load(Ordering::Relaxed) => {
-                record.membership_changes.lock().expect("nobody panics with it").push(format!("{event:?}"));
+                record.membership_changes.lock().expect("the mutex is not poisoned").push(format!("{event:?}"));
             }
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 println!("refused: {:?}", stanza::error(&message));
@@ -361,7 +361,7 @@ async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRe
                 }
             }
             Event::NewSession { jid, .. } => {
-                record.membership_changes.lock().expect("nobody panics with it").push(format!("{jid} is bound anew"));
+                record.membership_changes.lock().expect("the mutex is not poisoned").push(format!("{jid} has a new session"));
             }
             Event::Ended { reason, .. } => println!("an occupant's client has ended: {reason}"),
             _ => {}

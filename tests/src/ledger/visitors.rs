@@ -16,10 +16,10 @@ pub struct Visitors {
     tasks: JoinSet<VisitStats>,
 }
 
-/// The visitors' results.
+/// The outcomes of the short-lived clients' logins.
 #[derive(Debug, Default)]
 pub struct VisitStats {
-    /// The number of visits that logged in and got an answer.
+    /// The number of logins whose roster request was answered.
     pub answered: usize,
     /// The number of times that a draining connection manager made a visitor move to another.
     pub redirected: usize,
@@ -59,7 +59,7 @@ impl Visitors {
         self.stop.cancel();
         let mut sum = VisitStats::default();
         while let Some(visits) = self.tasks.join_next().await {
-            let visits = visits.expect("a visitor panics at nothing");
+            let visits = visits.expect("the visitor did not panic");
             sum.answered += visits.answered;
             sum.redirected += visits.redirected;
             sum.slowest = sum.slowest.max(visits.slowest);
@@ -77,7 +77,7 @@ fn config(access: &Access, account: &str, manager: usize) -> Config {
 }
 
 impl VisitStats {
-    /// Makes one visit, moving to the next address each time the visitor is turned away.
+    /// Logs in, requests the roster and logs out. Tries the next address whenever a draining manager refuses the client.
     async fn record_visit(&mut self, configs: &[Config], first: usize) {
         let started_at = Instant::now();
         for attempt in 0..configs.len() {
@@ -91,7 +91,7 @@ impl VisitStats {
                 Err(error) => return self.errors.push(error.to_string()),
             }
         }
-        self.errors.push("sent on from everywhere".into());
+        self.errors.push("every connection manager was draining".into());
     }
 }
 

@@ -77,7 +77,7 @@ impl Transcript {
         let text = text.replace(DOMAIN, &host);
         let mut lines = text.lines().enumerate().map(|(index, line)| (index + 1, line)).peekable();
         let title = lines.next().and_then(|(_, line)| line.strip_prefix("# "));
-        let title = title.ok_or("the first line must be `# what is shown, and its section`")?.to_owned();
+        let title = title.ok_or("the first line must be `# tested behaviour, and its section`")?.to_owned();
         let mut transcript = Self { name: name.into(), title, host, actors: Vec::new(), steps: Vec::new() };
         while let Some((line, sentence)) = lines.next() {
             if sentence.trim().is_empty() || sentence.starts_with('#') {
@@ -93,7 +93,7 @@ impl Transcript {
     }
 
     fn parse_sentence(&mut self, line: usize, sentence: &str, block: &[&str]) -> Result<(), String> {
-        let (subject, rest) = sentence.split_once(' ').ok_or("no sentence")?;
+        let (subject, rest) = sentence.split_once(' ').ok_or("expected an actor and an action")?;
         if let Some(name) = subject.strip_suffix(':') {
             self.actors.push(Actor { name: name.into(), address: rest.trim().into() });
             return Ok(());
@@ -105,7 +105,7 @@ impl Transcript {
             ("receives, in any order:", [_, ..]) => Action::Receive(parse_elements(block)?, MatchMode::AnyOrder),
             ("receives at least:", [_, ..]) => Action::Receive(parse_elements(block)?, MatchMode::AtLeast),
             (_, []) => self.parse_simple_action(rest)?,
-            _ => return Err(format!("{sentence:?} and what is indented behind it make no sense")),
+            _ => return Err(format!("{sentence:?} takes no indented block")),
         };
         self.steps.push(Step { line, actor, action });
         Ok(())
@@ -133,14 +133,14 @@ impl Transcript {
                 } else if let Some(name) = between("is subscribed to ", ".") {
                     subscribe(name, false)
                 } else {
-                    Err(format!("nobody knows how to {predicate:?}"))
+                    Err(format!("unknown action {predicate:?}"))
                 }
             }
         }
     }
 
     fn actor_index(&self, name: &str) -> Result<usize, String> {
-        self.actors.iter().position(|actor| actor.name == name).ok_or_else(|| format!("who is {name}?"))
+        self.actors.iter().position(|actor| actor.name == name).ok_or_else(|| format!("unknown actor {name}"))
     }
 
     /// The accounts that must exist, as bare JIDs, each once.
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn a_transcript_has_a_title_actors_and_steps() {
-        let transcript = Transcript::parse("rfc0_1", VALID_TRANSCRIPT).expect("it is well formed");
+        let transcript = Transcript::parse("rfc0_1", VALID_TRANSCRIPT).expect("the transcript parses");
         assert_eq!(transcript.title, "RFC 0 §1: something");
         assert_eq!(transcript.accounts(), ["romeo@rfc0-1.vesta.example"]);
         assert!(matches!(transcript.steps[0].action, Action::LogIn));
@@ -185,11 +185,11 @@ mod tests {
     fn parse_errors_report_the_line_number() {
         for (text, error) in [
             ("Romeo: a@b/c", "the first line must be"),
-            ("# t\nRomeo: a@b/c\nJuliet logs in.", "line 3: who is Juliet?"),
-            ("# t\nRomeo: a@b/c\nRomeo sulks.", "line 3: nobody knows how to \"sulks.\""),
+            ("# t\nRomeo: a@b/c\nJuliet logs in.", "line 3: unknown actor Juliet"),
+            ("# t\nRomeo: a@b/c\nRomeo sulks.", "line 3: unknown action \"sulks.\""),
             ("# t\nRomeo: a@b/c\nRomeo receives:\n  <a>", "line 3: "),
         ] {
-            let message = Transcript::parse("t", text).expect_err("it is wrong");
+            let message = Transcript::parse("t", text).expect_err("the transcript is invalid");
             assert!(message.starts_with(error), "{message}");
         }
     }

@@ -57,7 +57,7 @@ impl Location {
 struct Runner {
     players: Vec<Player>,
     bindings: Bindings,
-    /// How many markers were sent.
+    /// The number of marker rounds so far. It makes the ids of marker messages unique.
     marker_count: u32,
 }
 
@@ -127,7 +127,7 @@ impl Runner {
         self.drain_pending(actor, unwanted).await;
     }
 
-    /// Reads everything that has been sent to an actor so far, and passes each such item to `unwanted`.
+    /// Reads everything that has been sent to an actor so far, and passes each such item to `on_unexpected`.
     ///
     /// Every online actor sends a marker, and every account, including the actor's own, is sent a request. Order between two addresses is
     /// guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
@@ -155,7 +155,7 @@ impl Runner {
             let found = match &incoming {
                 Incoming::Element(it) => wanted.iter().position(|id| it.attribute("id") == Some(id)),
                 Incoming::Header { .. } => None,
-                end => panic!("{} is gone: {end:?}", player.name),
+                end => panic!("{} was disconnected: {end:?}", player.name),
             };
             match found {
                 Some(index) => drop(wanted.remove(index)),
@@ -174,7 +174,7 @@ fn expand(text: &str) -> String {
     } else if let Some((repeated, count)) = inside.rsplit_once('*') {
         repeated.repeat(count.parse().expect("a count"))
     } else {
-        panic!("{{{inside}}} stands for nothing yet")
+        panic!("the placeholder {{{inside}}} is not bound")
     };
     format!("{before}{value}{}", expand(after))
 }

@@ -46,9 +46,9 @@ pub enum FieldKind {
     JidMulti,
     /// One JID.
     JidSingle,
-    /// Any number of the options.
+    /// A list from which the user selects any number of options.
     ListMulti,
-    /// One of the options.
+    /// A list from which the user selects one option.
     ListSingle,
     /// Lines of text.
     TextMulti,

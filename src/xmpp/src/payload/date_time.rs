@@ -78,7 +78,7 @@ fn parse_date_ms(text: &str) -> Option<i64> {
     let (year, month, day) =
         (parse_digits(parts.next()?, 4)?, parse_digits(parts.next()?, 2)?, parse_digits(parts.next()?, 2)?);
     let days = days_from_civil(year, month, day);
-    // A date that does not exist does not survive the round trip.
+    // A date that does not exist, such as February 30, converts back to a different date.
     (civil_from_days(days) == (year, month, day)).then_some(days * DAY_MS)
 }
 

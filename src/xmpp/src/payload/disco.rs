@@ -20,7 +20,7 @@ pub struct Info {
 /// An entity's category and type, from the registry of service discovery identities.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// `server`, `account`, `conference`…
+    /// The identity's category, such as `server`, `account` or `conference`.
     pub category: String,
     /// The type within the category: `im`, `registered`, `text`…
     pub kind: String,

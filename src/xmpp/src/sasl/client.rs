@@ -155,7 +155,7 @@ impl Exchange {
     /// already known.
     ///
     /// # Errors
-    /// See [`ClientError`]. Close the stream.
+    /// The challenge is invalid (see [`ClientError`]). The caller must close the stream.
     pub fn challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::AwaitingServerFirst { hash, binding, bare, nonce, offered, password } => {
@@ -194,7 +194,7 @@ impl Exchange {
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
                 verify(hash, &salted_password, &auth_message, data)
             }
-            State::Plain | State::Verified => Err(ClientError::Malformed("data with a success that needs none")),
+            State::Plain | State::Verified => Err(ClientError::Malformed("unexpected additional data in <success/>")),
             State::AwaitingServerFirst { .. } | State::Failed => Err(ClientError::NotAuthentic),
         }
     }
@@ -216,7 +216,7 @@ impl<'m> ServerFirst<'m> {
         let mut rest = message;
         let nonce = take_attribute(&mut rest, 'r')
             .filter(|nonce| is_nonce(nonce) && nonce.len() > client_nonce.len() && nonce.starts_with(client_nonce))
-            .ok_or(ClientError::Malformed("the nonce does not go on from ours"))?;
+            .ok_or(ClientError::Malformed("the server's nonce does not extend the client's nonce"))?;
         let salt = take_attribute(&mut rest, 's')
             .and_then(|salt| decode_base64(salt).ok())
             .filter(|salt| !salt.is_empty())

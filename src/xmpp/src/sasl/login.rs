@@ -1,4 +1,4 @@
-//! Login attempts and their verdicts, exchanged between the node that runs SASL and the node that holds the credentials.
+//! Login attempts and their results, exchanged between the node that runs SASL and the node that holds the credentials.
 
 use super::fast::{HashedToken, Token};
 use super::{Answer, Hash, Question, SaslCondition};
@@ -48,7 +48,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 /// The credential that a client presents.
 #[derive(Clone, Debug)]
 pub enum Credential {
-    /// A step of PLAIN or SCRAM.
+    /// A password, salt request or proof from a PLAIN or SCRAM exchange.
     Question(Question),
     /// An OAuth access token.
     Bearer(Secret),
@@ -154,7 +154,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Converts the [`Answer`] to a question about `account` into a verdict.
+    /// Converts `answer`, the reply to a [`Question`] about `account`, into the result of a login attempt.
     pub fn from_answer(account: &BareJid, answer: Answer) -> Self {
         match answer {
             Answer::Salt { salt, iterations } => Verdict::Salt { salt, iterations },

@@ -102,7 +102,7 @@ pub(super) fn take_attribute<'m>(message: &mut &'m str, name: char) -> Option<&'
     Some(value)
 }
 
-/// RFC 5802 §7: `printable`, without comma.
+/// Whether `text` is a valid nonce: printable ASCII without a comma (RFC 5802 §7).
 pub(super) fn is_nonce(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',')
 }

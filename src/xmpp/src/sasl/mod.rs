@@ -33,9 +33,9 @@ pub enum Hash {
 /// A password-based SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Mechanism {
-    /// RFC 4616. Only ever offered inside TLS.
+    /// PLAIN (RFC 4616). Only ever offered inside TLS.
     Plain,
-    /// RFC 5802 family.
+    /// A SCRAM mechanism (RFC 5802).
     Scram {
         /// The hash function.
         hash: Hash,
@@ -86,7 +86,7 @@ impl Mechanism {
 /// A type of channel binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ChannelBindingType {
-    /// RFC 9266, TLS 1.3 only.
+    /// `tls-exporter` (RFC 9266), which requires TLS 1.3.
     TlsExporter,
     /// RFC 5929 §4: hash of the server's certificate.
     TlsServerEndPoint,
@@ -133,7 +133,7 @@ impl ChannelBindings {
         ChannelBindingType::ALL.iter().copied().filter(|&kind| self.data(kind).is_some())
     }
 
-    /// Whether the channel can't be bound at all.
+    /// Whether the connection has no channel binding data of any type.
     pub fn is_empty(&self) -> bool {
         self.types().next().is_none()
     }
@@ -170,7 +170,7 @@ pub enum Question {
 }
 
 impl Question {
-    /// A one-word name for the kind of question.
+    /// The kind of credential check: `salt`, `proof` or `password`.
     pub fn name(&self) -> &'static str {
         match self {
             Question::Salt { .. } => "salt",

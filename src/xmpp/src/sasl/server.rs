@@ -7,10 +7,10 @@
 //! ```
 //!
 //! `h=` is XEP-0474: the hash of the offered lists of mechanisms and channel bindings. The proof covers it, so a client detects whether
-//! the lists were tampered with in transit (T13).
+//! the lists were tampered with in transit (threat T13).
 //!
 //! Nothing here depends on whether an account exists. The holder of the verifiers must answer for unknown accounts as for known ones
-//! (T14). The steps are then identical byte for byte, except for the salt and proof.
+//! (threat T14). The steps are then identical byte for byte, except for the salt and proof.
 
 use super::message::{BindingFlag, are_extensions, is_nonce, offered_text, take_attribute, unescape_name};
 use super::{Answer, ChannelBindings, Hash, Mechanism, Question, SaslCondition, SaslFailure};
@@ -24,7 +24,7 @@ pub struct Context {
     pub host: BareJid,
     /// The connection's channel binding data.
     pub bindings: ChannelBindings,
-    /// The mechanisms offered. If a client reports no `-PLUS` although one was offered, the offer was downgraded (T13).
+    /// The mechanisms offered. If a client reports no `-PLUS` although one was offered, the offer was downgraded (threat T13).
     pub offered: Vec<Mechanism>,
     /// The server's part of the nonce: printable ASCII without comma, at least 18 unpredictable characters.
     pub nonce: String,
@@ -35,7 +35,7 @@ pub struct Context {
 pub enum Step {
     /// Send this challenge, then pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
-    /// Get this question answered, then call [`Exchange::answer`].
+    /// Send this question to the holder of the verifiers, then call [`Exchange::answer`].
     Ask(Question),
     /// The client has authenticated as `account`.
     Success {
@@ -80,7 +80,7 @@ struct ClientFirst {
     account: BareJid,
     /// `gs2-header` and the channel binding data, which `c=` must repeat.
     binding: Vec<u8>,
-    /// `client-first-message-bare`.
+    /// The client's first message without its GS2 header (`client-first-message-bare`).
     bare: String,
     /// The client's part of the nonce.
     nonce: String,
@@ -91,7 +91,7 @@ struct SentChallenge {
     first: ClientFirst,
     /// The client's nonce followed by the server's.
     nonce: String,
-    /// `server-first-message`.
+    /// The challenge as it was sent (`server-first-message`).
     challenge: String,
 }
 
@@ -126,7 +126,7 @@ impl Exchange {
         outcome.unwrap_or_else(Step::Failure)
     }
 
-    /// Takes the answer to [`Step::Ask`].
+    /// Continues the exchange with the answer to the question of [`Step::Ask`].
     pub fn answer(&mut self, answer: Answer) -> Step {
         match (std::mem::replace(&mut self.state, State::Finished), answer) {
             (_, Answer::Denied(condition)) => Step::Failure(condition.into()),
@@ -239,11 +239,11 @@ impl Exchange {
                 })
             }
             (BindingFlag::NotOffered | BindingFlag::Unsupported, false) => Ok(&[]),
-            _ => Err(malformed("mechanism and channel binding do not fit together")),
+            _ => Err(malformed("the mechanism and the channel binding do not match")),
         }
     }
 
-    /// Resolves a username to its account. `authzid`, if given, must name the same account (T12, RFC 6120 §6.3.8).
+    /// Resolves a username to its account. `authzid`, if given, must name the same account (threat T12, RFC 6120 §6.3.8).
     fn resolve_account(&self, authcid: &str, authzid: Option<&str>) -> Result<BareJid, SaslFailure> {
         let domain = self.context.host.domain();
         let account = account_jid(authcid, domain).map_err(|_| SaslCondition::NotAuthorized)?;

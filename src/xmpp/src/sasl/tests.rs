@@ -195,7 +195,7 @@ fn scram_proof_with_wrong_channel_binding_is_refused() {
 
 #[test]
 fn server_refuses_downgrade_from_scram_plus() {
-    // T13: the list of mechanisms was tampered with in transit.
+    // Threat T13: the list of mechanisms was tampered with in transit.
     let seen = choice(&both_bindings(), &context_offering(SHA256, both_bindings()));
     let failure = run(&seen, &juliet("r0m30myr0m30"), &both_bindings(), context(both_bindings()));
     assert_eq!(failure.expect_err("refused").condition, SaslCondition::NotAuthorized);
@@ -394,9 +394,9 @@ fn client_refuses_an_invalid_scram_challenge() {
     for (challenge, expected) in [
         ("r=abcdef,s=c2FsdA==,i=4095", ClientError::Iterations(4095)),
         ("r=abcdef,s=c2FsdA==,i=4000000000", ClientError::Iterations(4_000_000_000)),
-        ("r=abc,s=c2FsdA==,i=4096", ClientError::Malformed("the nonce does not go on from ours")),
-        ("r=xyzdef,s=c2FsdA==,i=4096", ClientError::Malformed("the nonce does not go on from ours")),
-        ("m=x,r=abcdef,s=c2FsdA==,i=4096", ClientError::Malformed("the nonce does not go on from ours")),
+        ("r=abc,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
+        ("r=xyzdef,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
+        ("m=x,r=abcdef,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
         ("r=abcdef,s=,i=4096", ClientError::Malformed("the salt")),
         ("r=abcdef,s=c2FsdA==,i=-1", ClientError::Malformed("the iteration count")),
     ] {

@@ -33,7 +33,7 @@ impl Envelope {
     /// children.
     ///
     /// # Errors
-    /// Fails only for content that no scan has accepted. The envelope is then unchanged and should not be routed.
+    /// Fails only if the content is malformed, which cannot happen after a scan. The envelope is then unchanged and should not be routed.
     pub fn strip_server_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
         self.strip_except(is_ours, &[])
     }

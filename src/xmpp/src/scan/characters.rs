@@ -47,8 +47,8 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
 /// Checks a name without a colon (`NCName`) whose bytes have all passed [`is_name_byte`].
 pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
     const EMPTY: ScanError = ScanError::NotWellFormed("a name is empty");
-    const START: ScanError = ScanError::NotWellFormed("a name begins with a character that no name begins with");
-    const INSIDE: ScanError = ScanError::NotWellFormed("a name holds a character that no name holds");
+    const START: ScanError = ScanError::NotWellFormed("a name starts with an invalid character");
+    const INSIDE: ScanError = ScanError::NotWellFormed("a name contains an invalid character");
     let &first = name.first().ok_or(EMPTY)?;
     if name.is_ascii() {
         return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(START) };
@@ -95,7 +95,7 @@ pub(super) fn check_characters(bytes: &[u8]) -> Result<(), ScanError> {
     // U+FFFE and U+FFFF. No other UTF-8 sequence contains these bytes.
     let noncharacter = || bytes.windows(3).any(|it| it == [0xEF, 0xBF, 0xBE] || it == [0xEF, 0xBF, 0xBF]);
     if control || (maybe_noncharacter && noncharacter()) {
-        return Err(ScanError::NotWellFormed("a character that XML cannot carry"));
+        return Err(ScanError::NotWellFormed("a character that is not allowed in XML"));
     }
     Ok(())
 }

@@ -7,7 +7,8 @@ use super::walk::{Step, Walk};
 use super::{Limits, ScanError};
 use crate::Envelope;
 
-/// Children in a longer namespace are not inspected. Many children can share one namespace, so rereading it for each would be quadratic.
+/// Children whose namespace is longer than this are not inspected. Many children can share one namespace, so rereading it for each would be
+/// quadratic.
 const NAMESPACE_BYTES_MAX: usize = 256;
 
 impl Envelope {
@@ -15,7 +16,7 @@ impl Envelope {
     /// and the payload are recomputed. Children whose namespace is longer than 256 bytes always stay.
     ///
     /// # Errors
-    /// Fails only for content that no scan has accepted. The envelope is then unchanged.
+    /// Fails only if the content is malformed, which cannot happen after a scan. The envelope is then unchanged.
     pub fn remove_children(&mut self, mut is_removed: impl FnMut(&str, &str) -> bool) -> Result<usize, ScanError> {
         self.remove_tags(|namespace, tag, bytes| {
             as_text(tag.name.local(bytes)).is_ok_and(|name| is_removed(namespace, name))
@@ -51,7 +52,7 @@ fn content_without(
     let (mut removed, mut kept_from, mut removed_at) = (0, 0, None);
     loop {
         match walk.step(standalone, &stream, &Limits::REPARSE)? {
-            Step::NeedMore => return Err(ScanError::NotWellFormed("the stanza has no end")),
+            Step::NeedMore => return Err(ScanError::NotWellFormed("the stanza is incomplete")),
             Step::Root => kept_from = walk.offset(),
             Step::Child => {
                 let namespace = walk.namespace(standalone, &stream);

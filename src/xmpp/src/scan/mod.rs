@@ -12,7 +12,7 @@
 //! | `scope` | tracks the namespaces in scope |
 //! | `characters`, `reference` | validate characters and references |
 //! | `stream` | reads the XML declaration and the stream header |
-//! | `stanza` | turns a walked element into an envelope, or into the stanza error that answers it |
+//! | `stanza` | turns a parsed element into an envelope, or into the stanza error that answers it |
 //! | `children` | removes children from a stanza |
 //! | `asserted` | strips the children that only a server may add |
 //!
@@ -132,25 +132,25 @@ pub enum ScanError {
     #[error("the XML is not well-formed: {0}")]
     NotWellFormed(&'static str),
     /// Well-formed XML that XMPP forbids (RFC 6120 §11.1).
-    #[error("the XML holds what XMPP forbids: {0}")]
+    #[error("XMPP does not allow this XML: {0}")]
     Restricted(&'static str),
     /// Bytes that are not UTF-8.
     #[error("the bytes are not UTF-8")]
     Encoding,
     /// One of the [`Limits`] was exceeded.
-    #[error("a limit was passed: {0}")]
+    #[error("limit exceeded: {0}")]
     Limit(&'static str),
     /// The stream's namespace is not that of RFC 6120 §4.8.1, or its content namespace is unknown.
     #[error("the stream has a wrong namespace")]
     InvalidNamespace,
     /// Well-formed XML that is not a stream of stanzas.
-    #[error("this is no XML stream: {0}")]
+    #[error("not an XMPP stream: {0}")]
     BadFormat(&'static str),
     /// The stream element lacks its required prefix, or a stanza has a prefix that cannot be removed.
-    #[error("a prefix is missing, or one is used that is not supported there")]
+    #[error("a namespace prefix is missing or not supported")]
     BadNamespacePrefix,
     /// A first-level element in the content namespace that is not a stanza.
-    #[error("a first-level element that is no stanza")]
+    #[error("a first-level element that is not a stanza")]
     UnsupportedStanzaType,
 }
 

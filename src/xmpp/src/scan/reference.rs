@@ -45,7 +45,7 @@ pub(super) fn unescape(raw: &[u8]) -> Result<Cow<'_, str>, ScanError> {
 
 /// The character that the reference at the front of `text` stands for, and the reference's length in bytes.
 fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
-    const MALFORMED: ScanError = ScanError::NotWellFormed("& that begins no reference");
+    const MALFORMED: ScanError = ScanError::NotWellFormed("an unescaped &");
     let end = memchr(b';', text).ok_or(MALFORMED)?;
     let name = &text[1..end];
     let character = match name {
@@ -67,7 +67,7 @@ fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
 
 fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("a character reference without a number");
-    const ILLEGAL: ScanError = ScanError::NotWellFormed("a reference to a character that XML cannot carry");
+    const ILLEGAL: ScanError = ScanError::NotWellFormed("a reference to a character that is not allowed in XML");
     if digits.is_empty() {
         return Err(MALFORMED);
     }

@@ -29,7 +29,7 @@ enum Stage {
     Start,
     /// Before the stream's start tag.
     Prolog,
-    /// Within the stream.
+    /// Between the stream's start tag and its end tag.
     Open,
     /// After the stream's end tag.
     Closed,
@@ -66,7 +66,7 @@ struct BufferedItem {
 enum ReadOutcome {
     /// More input is needed.
     NeedMore,
-    /// Bytes that yield no item.
+    /// Bytes that are consumed without yielding an item, such as the XML declaration.
     Skip(usize),
     Item(Item, usize),
 }
@@ -120,7 +120,7 @@ impl Scanner {
         }
         match (input.first(), self.stage) {
             (None, _) => return Ok(ReadOutcome::NeedMore),
-            (Some(_), Stage::Closed) => return Err(ScanError::NotWellFormed("bytes behind the stream's end")),
+            (Some(_), Stage::Closed) => return Err(ScanError::NotWellFormed("data after the closing stream tag")),
             (Some(b'<'), _) => {}
             (Some(b'&'), Stage::Open) => return Err(ScanError::Restricted("a reference outside of any stanza")),
             (Some(_), Stage::Open) => return Err(ScanError::BadFormat("character data outside of any stanza")),
@@ -250,7 +250,7 @@ impl ItemState {
     /// Builds the item from the complete element of `length` bytes.
     fn finish(&mut self, bytes: &[u8], length: usize, stream: &Stream) -> Result<Item, ScanError> {
         let Some(FirstLevelElement { tag, content_start, summary }) = self.element.take() else {
-            return Err(ScanError::NotWellFormed("an element that has no start"));
+            return Err(ScanError::NotWellFormed("an end tag without a start tag"));
         };
         match summary {
             Some(summary) => {
@@ -285,7 +285,7 @@ impl Envelope {
     /// # Errors
     /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or has trailing data.
     pub fn read_standalone(bytes: &[u8]) -> Result<Self, ScanError> {
-        const NO_STANZA: ScanError = ScanError::BadFormat("not one stanza");
+        const NO_STANZA: ScanError = ScanError::BadFormat("expected exactly one stanza");
         const LIMITS: Limits = Limits::REPARSE;
         let bytes = &bytes[leading_whitespace(bytes)..];
         if bytes.first() != Some(&b'<') || bytes.len() > LIMITS.stanza_bytes {
@@ -294,7 +294,7 @@ impl Envelope {
         let stream = Stream::default();
         let mut state =
             ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
-        let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza has no end"))?;
+        let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
         if leading_whitespace(&bytes[length..]) < bytes.len() - length {
             return Err(NO_STANZA);
         }

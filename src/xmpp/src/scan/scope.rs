@@ -169,7 +169,7 @@ impl Scope {
             let namespace = self.namespace(namespace_ref, bytes, stream);
             let local = attribute.name.local(bytes);
             if seen.iter().any(|&(other, name)| name == local && self.namespace(other, bytes, stream) == namespace) {
-                return Err(ScanError::NotWellFormed("an attribute stands twice, by two prefixes"));
+                return Err(ScanError::NotWellFormed("a duplicate attribute under two prefixes"));
             }
             seen.push((namespace_ref, local));
         }
@@ -187,7 +187,7 @@ fn check_declaration(prefix: &[u8], namespace: &[u8]) -> Result<(), ScanError> {
             Err(ScanError::NotWellFormed("a declaration of a reserved prefix or namespace"))
         }
         (b"", _) => Ok(()),
-        (_, b"") => Err(ScanError::NotWellFormed("a prefix is declared as nothing")),
+        (_, b"") => Err(ScanError::NotWellFormed("a prefix is bound to an empty namespace")),
         _ => Ok(()),
     }
 }

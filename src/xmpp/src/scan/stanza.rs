@@ -123,14 +123,14 @@ impl Summary {
             (Ok(to), Err(error)) => return reject(Condition::JidMalformed, &format!("from: {error}"), to, id),
         };
         let Some(kind) = kind else {
-            return reject(Condition::BadRequest, "a type that this stanza cannot have", to, id);
+            return reject(Condition::BadRequest, "invalid stanza type", to, id);
         };
         if let StanzaType::Iq(kind) = kind {
             if id.is_none() {
                 return reject(Condition::BadRequest, "an IQ needs an id", to, id);
             }
             if matches!(kind, IqType::Get | IqType::Set) && self.children != 1 {
-                return reject(Condition::BadRequest, "a get or set has exactly one child", to, id);
+                return reject(Condition::BadRequest, "an IQ get or set must have exactly one child", to, id);
             }
         }
         Ok(Item::Stanza(Envelope {

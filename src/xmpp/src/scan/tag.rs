@@ -135,7 +135,7 @@ impl Tag {
         for (at, attribute) in self.attributes.iter().enumerate() {
             let name = attribute.name.whole.of(bytes);
             if self.attributes[..at].iter().any(|other| other.name.whole.of(bytes) == name) {
-                return Err(ScanError::NotWellFormed("an attribute stands twice"));
+                return Err(ScanError::NotWellFormed("a duplicate attribute"));
             }
         }
         Ok(())

@@ -36,7 +36,7 @@ impl EndSearch {
         self.record_progress(found, bytes.len().saturating_sub(2))
     }
 
-    /// The end of the end tag at the front of `bytes`, after its `>`.
+    /// Returns the offset after the `>` of the end tag at the front of `bytes`.
     pub(super) fn end_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
         let from = self.seen.max(2);
         match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
@@ -45,7 +45,7 @@ impl EndSearch {
         }
     }
 
-    /// The end of the start tag at the front of `bytes`, after its `>`.
+    /// Returns the offset after the `>` of the start tag at the front of `bytes`.
     pub(super) fn start_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
         let mut at = self.seen.max(1);
         loop {
@@ -80,7 +80,7 @@ pub(super) fn begins_cdata(bytes: &[u8]) -> Result<bool, ScanError> {
         return Ok(length == CDATA_START.len());
     }
     if bytes.get(2) == Some(&b'[') {
-        return Err(ScanError::NotWellFormed("<![ that begins no CDATA section"));
+        return Err(ScanError::NotWellFormed("an invalid start of a CDATA section"));
     }
     Err(ScanError::Restricted("a declaration or comment"))
 }

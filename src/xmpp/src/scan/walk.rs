@@ -98,7 +98,7 @@ impl Walk {
         self.offset
     }
 
-    /// Where the last token began.
+    /// The offset at which the last token starts.
     pub(super) fn token_start(&self) -> usize {
         self.token_start
     }

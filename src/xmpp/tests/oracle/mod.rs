@@ -88,9 +88,9 @@ fn check_standalone(envelope: &Envelope) {
     let read = Envelope::read_standalone(&standalone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
     // The flags depend on the content namespace if a child declares one explicitly.
     assert_eq!(Envelope { flags: envelope.flags, payload: envelope.payload.clone(), ..read }, *envelope);
-    let by_quick_xml = Element::parse(&standalone).expect("quick-xml reads what was accepted");
+    let by_quick_xml = Element::parse(&standalone).expect("quick-xml parses the accepted stanza");
     if rxml_can_parse(&standalone) {
-        let by_rxml = parse_with_rxml(&standalone).expect("rxml reads what was accepted");
+        let by_rxml = parse_with_rxml(&standalone).expect("rxml parses the accepted stanza");
         assert_eq!(canonical(&by_rxml), canonical(&by_quick_xml));
     }
     let mut again = Vec::new();

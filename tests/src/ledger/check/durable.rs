@@ -11,29 +11,30 @@ fn accepted_messages<'a>(index: &'a HistoryIndex<'_>) -> impl Iterator<Item = &'
     index.acked.difference(&index.bounced)
 }
 
-/// C1: acked messages that are missing from an archive.
+/// Rule C1: acked messages that are missing from an archive.
 pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut lost = Vec::new();
     for (owner, account) in index.accounts() {
         let archived: HashSet<_> = index.archived(owner, account).collect();
         let missing =
             accepted_messages(index).filter(|it| (it.from == owner || it.to == owner) && !archived.contains(it));
-        lost.extend(missing.map(|line| format!("{line:?} was counted and is not in the archive of {owner}")));
+        lost.extend(missing.map(|line| format!("{line:?} was acked but is not in the archive of {owner}")));
     }
     lost
 }
 
-/// C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its archive.
+/// Rule C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its
+/// archive.
 pub(super) fn never_delivered(index: &HistoryIndex<'_>) -> Vec<String> {
     let missing = accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received.contains(it));
-    missing.map(|line| format!("{line:?} was counted and never came")).collect()
+    missing.map(|line| format!("{line:?} was acked but never delivered")).collect()
 }
 
-/// C10: acks for messages that were never sent.
+/// Rule C10: acks for messages that were never sent.
 pub(super) fn invalid_acks(index: &HistoryIndex<'_>) -> Vec<String> {
-    let never_sent = index.acked.difference(&index.sent).map(|line| format!("{line:?} was counted and never sent"));
+    let never_sent = index.acked.difference(&index.sent).map(|line| format!("{line:?} was acked but never sent"));
     let invalid_acks = index.accounts().filter(|(_, account)| account.events.contains(&Event::InvalidAck));
-    never_sent.chain(invalid_acks.map(|(owner, _)| format!("{owner} was told of more than it had sent"))).collect()
+    never_sent.chain(invalid_acks.map(|(owner, _)| format!("{owner} got acks for more stanzas than it sent"))).collect()
 }
 
 #[cfg(test)]

@@ -3,27 +3,27 @@
 use super::HistoryIndex;
 use crate::ledger::history::Event;
 
-/// C8: archived or delivered messages that were altered, or never sent to or by that account.
+/// Rule C8: archived or delivered messages that were altered, or never sent to or by that account.
 pub(super) fn altered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut altered = Vec::new();
     for (owner, account) in index.accounts() {
         altered.extend(account.archive.iter().filter_map(|row| match &row.line {
             Ok(line) if index.is_sent_by_or_to(line, owner) => None,
             Ok(line) => Some(format!("{line:?} in the archive of {owner} was never sent there")),
-            Err(text) => Some(format!("{text:?} in the archive of {owner} was never written")),
+            Err(text) => Some(format!("{text:?} in the archive of {owner} is not an intact test message")),
         }));
         altered.extend(account.events.iter().filter_map(|event| match event {
             Event::Received(line) if !index.sent.contains(line) || line.to != owner => {
-                Some(format!("{line:?} came to {owner} and was never sent there"))
+                Some(format!("{line:?} was delivered to {owner} but never sent there"))
             }
-            Event::Altered(text) => Some(format!("{text:?} came to {owner} and was never written")),
+            Event::Altered(text) => Some(format!("{text:?} was delivered to {owner} but is not an intact test message")),
             _ => None,
         }));
     }
     altered
 }
 
-/// C9: no id occurs twice, and paging forwards and backwards finds the same rows.
+/// Rule C9: no id occurs twice, and paging forwards and backwards finds the same rows.
 pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {

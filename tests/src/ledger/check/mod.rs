@@ -27,22 +27,22 @@ use super::line::Line;
 /// A guarantee that a history is checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Rule {
-    /// C1: an acked message is in the archives of its sender and its recipient.
+    /// Rule C1: an acked message is in the archives of its sender and its recipient.
     NothingLost,
-    /// C1: an acked message eventually reaches its recipient. If the recipient's session was lost in the meantime, its archive has the
+    /// Rule C1: an acked message eventually reaches its recipient. If the recipient's session was lost in the meantime, its archive has the
     /// message instead.
     AllDelivered,
-    /// C2: no message is in an archive twice, or is delivered twice in one session.
+    /// Rule C2: no message is in an archive twice, or is delivered twice in one session.
     NoDuplicates,
-    /// C3: messages from one account to another are delivered and archived in the order of sending.
+    /// Rule C3: messages from one account to another are delivered and archived in the order of sending.
     InOrder,
-    /// C4: no user appears unavailable while their session continues.
+    /// Rule C4: no user appears unavailable while their session continues.
     PresenceKept,
-    /// C8: no message is altered, and none appears that was not sent.
+    /// Rule C8: no message is altered, and none appears that was not sent.
     NothingAltered,
-    /// C9: no id occurs twice in an archive, and paging forwards and backwards returns the same messages.
+    /// Rule C9: no id occurs twice in an archive, and paging forwards and backwards returns the same messages.
     ArchivesConsistent,
-    /// C10: the server acks no message that was not sent.
+    /// Rule C10: the server acks no message that was not sent.
     AcksValid,
 }
 
@@ -91,7 +91,7 @@ pub fn check(history: &History) -> Vec<Violation> {
     Rule::ALL.into_iter().flat_map(violations_of).collect()
 }
 
-/// Whether accounts have archives.
+/// Whether the deployment under test archives messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Archives {
     /// All messages are archived.
@@ -236,8 +236,8 @@ mod tests {
     /// The rules that a valid history violates after `mutate` has modified it.
     pub fn violated_rules(mutate: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
         let mut history = valid_history();
-        let mut two = history.0.remove(&2).expect("it is there");
-        mutate(history.0.get_mut(&1).expect("it is there"), &mut two);
+        let mut two = history.0.remove(&2).expect("the item exists");
+        mutate(history.0.get_mut(&1).expect("the item exists"), &mut two);
         history.0.insert(2, two);
         check(&history).into_iter().map(|violation| violation.rule).collect()
     }
@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn summary_counts_redelivery_in_a_later_session() {
         let mut history = valid_history();
-        let two = history.0.get_mut(&2).expect("it is there");
+        let two = history.0.get_mut(&2).expect("the item exists");
         two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(line(3))]);
         let summary = summary(&history);
         assert_eq!((summary.redelivered, summary.new_sessions, summary.disconnections), (1, 1, 1));

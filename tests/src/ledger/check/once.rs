@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::HistoryIndex;
 use crate::ledger::history::Event;
 
-/// C2: messages that are archived twice, or delivered twice in one session.
+/// Rule C2: messages that are archived twice, or delivered twice in one session.
 pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
@@ -16,7 +16,7 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
         for event in &account.events {
             match event {
                 Event::Received(line) if !seen_in_session.insert(*line) => {
-                    violations.push(format!("{line:?} came twice in one session"));
+                    violations.push(format!("{line:?} was delivered twice in one session"));
                 }
                 Event::NewSession => seen_in_session.clear(),
                 _ => {}

@@ -6,17 +6,17 @@ use super::HistoryIndex;
 use crate::ledger::history::Event;
 use crate::ledger::line::Line;
 
-/// C3: messages that were archived or delivered out of order. Only the first copy of a duplicate is checked.
+/// Rule C3: messages that were archived or delivered out of order. Only the first copy of a duplicate is checked.
 pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
         for (line, newest) in out_of_order(index.archived(owner, account)) {
-            violations.push(format!("{line:?} is behind {newest} in the archive of {owner}"));
+            violations.push(format!("{line:?} follows {newest} in the archive of {owner}"));
         }
         let received =
             account.events.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None });
         violations
-            .extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} came behind {newest}")));
+            .extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} was delivered after {newest}")));
     }
     violations
 }

@@ -3,12 +3,12 @@
 use super::HistoryIndex;
 use crate::ledger::history::Event;
 
-/// C4: unavailable presence from accounts whose session never ended.
+/// Rule C4: unavailable presence from accounts whose session never ended.
 pub(super) fn spurious_unavailable_presence(index: &HistoryIndex<'_>) -> Vec<String> {
     let seen = index.accounts().flat_map(|(owner, account)| account.events.iter().map(move |event| (owner, event)));
     seen.filter_map(|(owner, event)| match event {
         Event::Unavailable(other) if !index.has_lost_session(*other) => {
-            Some(format!("{owner} saw {other} leave, whose session went on"))
+            Some(format!("{owner} saw {other} as unavailable, although that session continued"))
         }
         _ => None,
     })

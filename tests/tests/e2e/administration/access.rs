@@ -60,7 +60,7 @@ fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens() {
             }
         }
         assert!(routes > 80, "{routes}");
-        assert_eq!(by_role[3].get("/audit").await, audit, "every change would have an entry");
+        assert_eq!(by_role[3].get("/audit").await, audit, "a refused request added an audit entry");
     });
 }
 

@@ -23,7 +23,7 @@ use crate::{Element, Jid, ns};
 /// A user's long-lived relationship to a room (§5.2). The variants are ordered from least to most privileged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Affiliation {
-    /// Banned.
+    /// The user is banned from the room.
     Outcast,
     /// No affiliation.
     #[default]
@@ -32,7 +32,7 @@ pub enum Affiliation {
     Member,
     /// Manages members, bans and moderators.
     Admin,
-    /// Also manages admins and owners, and configures or destroys the room.
+    /// Has an admin's rights, manages admins and owners, and configures or destroys the room.
     Owner,
 }
 

@@ -12,7 +12,7 @@ fn stripped(content: &str) -> (Envelope, usize) {
     let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
     let mut envelope = envelope.clone();
     let removed =
-        envelope.strip_server_asserted(|address| address.domain() == "capulet.example").expect("it was scanned");
+        envelope.strip_server_asserted(|address| address.domain() == "capulet.example").expect("the content was scanned");
     (envelope, removed)
 }
 

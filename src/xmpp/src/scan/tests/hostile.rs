@@ -240,7 +240,7 @@ fn check_15_exceeding_a_limit_ends_the_stream() {
     let declarations = |count: usize| (0..count).map(|at| format!(" xmlns:a{at}='u'")).collect::<String>();
     let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
     assert_eq!(items(&format!("<message{}/>", attributes(64))).len(), 1);
-    // The prefix `stream` is the first of the 32.
+    // The header's `stream` prefix counts towards the limit of 32 declarations.
     assert_eq!(items(&format!("<message{}/>", declarations(30))).len(), 1);
     assert_eq!(items(&format!("<message>{}</message>", nested(63))).len(), 1);
     assert_eq!(items(&format!("<message><{}/></message>", "a".repeat(256))).len(), 1);

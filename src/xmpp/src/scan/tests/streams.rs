@@ -94,7 +94,7 @@ fn prefixes_of_the_header_are_declared_again_where_they_are_used() {
     assert_eq!(first.attributes, " xmlns:h='urn:xmpp:hints'");
     assert_eq!(first.flags, Flags::STORE);
     assert_eq!(second.attributes, " xmlns:u='urn:a&amp;b' xmlns:stream='http://etherx.jabber.org/streams'");
-    let tree = second.to_element().expect("stands alone");
+    let tree = second.to_element().expect("the stanza is self-contained");
     assert!(tree.child(ns::CLIENT, "x").is_some_and(|x| x.child("urn:a&b", "y").is_some()));
     assert_eq!(*third, Element::new(ns::HINTS, "other").with_child(Element::new("urn:a&b", "x")));
     assert_eq!(fourth.attributes, "");
@@ -212,7 +212,7 @@ fn standalone_stanza_serialization_round_trips() {
     }
 }
 
-/// If this failed, an accepted stanza could be stored permanently and be unreadable.
+/// Guards against storing an accepted stanza that exceeds the limits when it is read back.
 #[test]
 fn stanza_at_the_limits_still_parses_standalone_after_server_additions() {
     let prefixes: Vec<_> = (0..30).map(|number| format!("p{number}")).collect();
