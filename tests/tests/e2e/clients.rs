@@ -1,4 +1,4 @@
-//! Logins of clients built on other libraries: go-sendxmpp (go-xmpp), libstrophe, and slixmpp with passwords that SASLprep changes.
+//! Tests logins of clients built on other libraries: go-sendxmpp (go-xmpp), libstrophe, and slixmpp with passwords that SASLprep changes.
 
 use std::path::{Path, PathBuf};
 

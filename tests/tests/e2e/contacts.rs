@@ -1,4 +1,4 @@
-//! Tests that subscriptions in progress complete, and that both sides are notified, when a router stops or dies (P5).
+//! Tests that subscriptions in progress complete, and that both sides are notified, when a router stops or dies (guarantee P5).
 
 use std::collections::BTreeSet;
 use std::ops::Range;

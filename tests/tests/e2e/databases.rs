@@ -1,4 +1,4 @@
-//! PostgreSQL as operators set it up: behind PgBouncer, with TLS, with restricted roles and with rotating passwords.
+//! Tests PostgreSQL as operators set it up: behind PgBouncer, with TLS, with restricted roles and with rotating passwords.
 
 use std::net::SocketAddr;
 use std::path::Path;

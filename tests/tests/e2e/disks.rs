@@ -70,7 +70,8 @@ impl SyncFaults {
     }
 }
 
-/// F13, P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no client.
+/// Fault F13 and guarantee P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no
+/// client.
 #[test]
 fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     run(async {
@@ -108,7 +109,7 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
             arrived_earlier += 1;
         }
         database_disk.set_mode("");
-        println!("{arrived_earlier} messages that nobody stores came before one that had to be stored");
+        println!("{arrived_earlier} unstored messages arrived before the stored one");
         assert!(arrived_earlier > 1, "the run is invalid, or everything waits for the database's disk");
 
         // Each login writes an entry to a shard's Raft log.
@@ -147,7 +148,7 @@ pub async fn log_in_until_router_exits(cluster: &mut Cluster) -> String {
     cluster.routers[FAULTY_ROUTER].process.log()
 }
 
-/// F14, and the part of F15 that a read-only mount can simulate.
+/// Covers a full disk (fault F14), and the disk errors (fault F15) that a read-only mount can simulate.
 #[test]
 fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
     sandbox::run(async {
@@ -159,7 +160,7 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
         assert!(output.contains("the Raft log can't be written") && output.contains("No space left"), "{output}");
         send_until_delivered(&mut romeo, &mut juliet).await;
 
-        fs::remove_file(log.join("filler")).expect("it is there");
+        fs::remove_file(log.join("filler")).expect("the item exists");
         shell("mount -o remount,ro \"$1\"", &[&log]).await;
         cluster.routers[FAULTY_ROUTER].restart();
         assert_ne!(cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await.code(), Some(0));
@@ -176,7 +177,7 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
     });
 }
 
-/// F15: after a failed fsync, the disk's contents are unknown.
+/// Fault F15: after a failed fsync, the disk's contents are unknown.
 #[test]
 fn f15_router_exits_immediately_when_fsync_fails() {
     sandbox::run(async {
@@ -200,7 +201,7 @@ fn f15_router_exits_immediately_when_fsync_fails() {
     });
 }
 
-/// F17: the router no longer votes or leads, and its error names the remedy.
+/// Fault F17: a router with a corrupt Raft log no longer votes or leads, and its error names the remedy.
 #[test]
 fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
     sandbox::run(async {
@@ -209,10 +210,10 @@ fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
         let log = cluster.routers[FAULTY_ROUTER].data_directory().join("raft");
         let journal = fs::read_dir(log.join("log")).expect("a directory").map(|file| file.expect("a file").path());
         let journal = journal.filter(|path| path.extension().is_some_and(|it| it == "jnl")).max().expect("a journal");
-        let mut bytes = fs::read(&journal).expect("it can be read");
-        let middle = bytes.iter().rposition(|byte| *byte != 0).expect("it is not empty") / 2;
+        let mut bytes = fs::read(&journal).expect("the file is readable");
+        let middle = bytes.iter().rposition(|byte| *byte != 0).expect("the journal is not empty") / 2;
         bytes[middle] ^= 1;
-        fs::write(&journal, bytes).expect("it can be written");
+        fs::write(&journal, bytes).expect("the file is writable");
 
         for _ in 0..2 {
             cluster.routers[FAULTY_ROUTER].restart();

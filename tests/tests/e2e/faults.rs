@@ -56,7 +56,7 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
         send_until_delivered(&mut romeo, &mut juliet).await;
 
-        // The killed manager restarts.
+        // Restart the killed manager, and check that it serves clients again.
         cluster.managers[MANAGER_B].restart();
         cluster.managers[MANAGER_B].wait_until_ready().await;
         let mut phone = online(&cluster, "juliet", "phone", MANAGER_B).await;
@@ -133,7 +133,7 @@ pub async fn partition_minority(times: usize) {
         until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
 
         let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
-            .map(|node| node.place.host.clone().expect("it has one"));
+            .map(|node| node.place.host.clone().expect("the node has its own network host"));
         network.isolate(&hosts.each_ref());
         let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
         until("the majority to lead every shard", async || {
@@ -204,7 +204,7 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
         // Stanzas that do not need the database still work.
         let hint = "<no-store xmlns='urn:xmpp:hints'/>";
         romeo.send(&format!("<message to='{to}' type='chat' id='fleeting'><body>Hark</body>{hint}</message>")).await;
-        juliet.wait_for("a message that nobody stores", |it| it.attribute("id") == Some("fleeting")).await;
+        juliet.wait_for("the no-store message", |it| it.attribute("id") == Some("fleeting")).await;
         romeo.ping().await;
         for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
             assert!(node.process.is_running(), "{} has ended", node.name);
@@ -235,7 +235,7 @@ fn f11_requests_wait_out_a_short_database_outage() {
         let store_request =
             romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
         let outage = async {
-            until("a router to miss its database", async || {
+            until("a router to notice the database outage", async || {
                 http::get(cluster.routers[0].http, "/readyz").await.filter(|(status, _)| *status != 200)
             })
             .await;
@@ -251,7 +251,7 @@ fn f11_requests_wait_out_a_short_database_outage() {
     });
 }
 
-/// P7: messages to other accounts do not wait for the whole flood to be processed.
+/// Guarantee P7: messages to other accounts do not wait for the whole flood to be processed.
 #[test]
 fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
@@ -269,19 +269,19 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
         for number in 0..WRITERS {
             let name = address(&format!("writer-{number}"));
             cluster.access.add_user(&name).await;
-            let (client, events) = Client::connect(cluster.access.client(&name, number)).await.expect("it is let in");
+            let (client, events) = Client::connect(cluster.access.client(&name, number)).await.expect("the server accepts the client");
             flood_tasks.spawn(send_in_loop(client, address("tybalt")));
             flood_tasks.spawn(count_acks(events, handled.clone()));
         }
         let wait_for_count =
-            async |count| until("the storm", async || (handled.load(Relaxed) >= count).then_some(())).await;
+            async |count| until("the flood", async || (handled.load(Relaxed) >= count).then_some(())).await;
         wait_for_count(WRITERS * UNACKED_PER_WRITER).await;
         let mut not_blocked = 0;
         for _ in 0..20 {
             let before = handled.load(Relaxed);
             send_until_delivered(&mut romeo, &mut juliet).await;
             let handled_meanwhile = handled.load(Relaxed) - before;
-            println!("{handled_meanwhile} messages of the storm were handled while one to somebody else was under way");
+            println!("{handled_meanwhile} flood messages were handled while one to another account was in flight");
             not_blocked += usize::from(handled_meanwhile < WRITERS * UNACKED_PER_WRITER);
             wait_for_count(before + 1).await;
         }
@@ -319,7 +319,7 @@ fn every_role_shuts_down_gracefully_on_sigterm() {
         assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_B].process.log());
         let last = juliet.receive_until_closed().await;
         let got_shutdown_error = last.iter().any(|it| it.children().any(|child| child.name() == "system-shutdown"));
-        assert!(got_shutdown_error, "Juliet was told {last:?}");
+        assert!(got_shutdown_error, "Juliet received {last:?}");
         romeo
             .wait_for("Juliet to be unavailable", |it| {
                 it.attribute("from") == Some(&format!("{}/balcony", address("juliet")))

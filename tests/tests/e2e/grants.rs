@@ -1,4 +1,4 @@
-//! Tests that a recreated account inherits no permission from the removed account of the same name (T37).
+//! Tests that a recreated account inherits no permission from the removed account of the same name (threat T37).
 
 use vesta_tests::deployment::{Access, Cluster, Single};
 use vesta_tests::player::Player;

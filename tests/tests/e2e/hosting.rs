@@ -1,4 +1,4 @@
-//! The server in its environment: behind a load balancer, short of file descriptors, and reloaded by signal.
+//! Tests the server in its environment: behind a load balancer, short of file descriptors, and reloaded by signal.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -55,14 +55,14 @@ fn limits_apply_to_the_client_behind_haproxy() {
         assert!(open_stream(direct, 12, forged).await.is_none(), "a header from an untrusted peer was accepted");
         let smoke = ["smoke-test", DOMAIN, "--server", &v2.to_string(), "--server-certificate"].map(str::to_owned);
         let certificate = server.access.certificate.certificate.to_str().unwrap();
-        assert!(!server.process.log().contains("PROXY"), "health checks are no errors");
+        assert!(!server.process.log().contains("PROXY"), "health checks were logged as errors");
 
         // All of the smoke test's connections come from one address.
         let arguments: Vec<_> = smoke.iter().map(String::as_str).chain([certificate]).collect();
         drop(open);
         let passes = async || server.access.ctl(&arguments, "").await.stdout.contains("passed").then_some(());
         until("the smoke test to pass through HAProxy", passes).await;
-        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await, "", "its accounts are removed");
+        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await, "", "the smoke test removes its accounts");
     });
 }
 

@@ -1,4 +1,4 @@
-//! The Helm chart on a real cluster. `tests/run --full kubernetes` starts the cluster and runs these tests in it.
+//! Tests the Helm chart on a real cluster. `tests/run --full kubernetes` starts the cluster and runs these tests in it.
 
 use std::net::SocketAddr;
 use std::time::Duration;

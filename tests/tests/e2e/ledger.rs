@@ -25,7 +25,7 @@ const MESSAGE_RATE_MIN: f64 = 50.0;
 /// The number of messages that must be delivered between two faults.
 pub const MESSAGES_BETWEEN_FAULTS: usize = 300;
 
-/// The pause between two messages of one client.
+/// The interval between two messages of one client.
 pub const SEND_INTERVAL: Duration = Duration::from_millis(125);
 
 /// Starts a relay in front of each connection manager, for clients to connect to.
@@ -53,7 +53,7 @@ impl ThroughputMeter {
     fn finish(self, workload: &Clients) -> f64 {
         let seconds = self.started_at.elapsed().as_secs_f64();
         let rate = (workload.acked() - self.initial_count) as f64 / seconds;
-        println!("{rate:.0} messages/s came through for {seconds:.0} s");
+        println!("{rate:.0} messages/s were acked for {seconds:.0} s");
         assert!(rate >= MESSAGE_RATE_MIN, "the run is invalid: {rate:.0} messages/s are too few");
         rate
     }
@@ -145,14 +145,14 @@ async fn record_history<F: Copy + Debug>(
         println!("the slowest messages of the pairs took {:?}", scene.clients.max_latency_per_pair());
         let ended = scene.clients.new_sessions() - scene.allowed_new_sessions;
         assert!(ended == 0, "after {fault:?} {ended} sessions were lost");
-        timer.print_phase(&format!("{fault:?} is got over"));
+        timer.print_phase(&format!("recovered from {fault:?}"));
     }
     traffic.finish(&scene.clients);
     scene.clients.stop_and_drain().await;
-    timer.print_phase("all is quiet");
+    timer.print_phase("all messages are drained");
     let history = scene.clients.into_history(archives).await;
-    timer.print_phase("everything is read");
-    println!("{} faults were injected, each was proved", faults.len());
+    timer.print_phase("all archives are read");
+    println!("{} faults were injected, and each took effect", faults.len());
     history
 }
 
@@ -190,7 +190,8 @@ fn short_run_of_kills() {
     });
 }
 
-/// Tests P1 with the archive disabled: messages for online users are not stored, so two nodes hold each message in memory.
+/// Tests durability (guarantee P1) with the archive disabled: messages for online users are not stored, so two nodes hold each message in
+/// memory.
 #[test]
 fn nothing_acknowledged_is_lost_without_archives() {
     run(async {
@@ -219,7 +220,7 @@ fn short_run_with_a_partition() {
     sandbox::run(run_with_partitions(3, &[Partition::Minority]));
 }
 
-/// F7: of any three routers that hold a shard, two can reach each other, so all clients are served.
+/// Fault F7: of any three routers that hold a shard, two can reach each other, so all clients are served.
 #[test]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(run_with_partitions(5, &[Partition::Ring]));
@@ -246,17 +247,17 @@ fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
     run(async { assert_no_violations(&fail_over(true).await) });
 }
 
-/// The limit of F12: an asynchronous standby gives no guarantee (D4). This test prints how much is lost.
+/// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
 #[test]
-#[ignore = "judges nothing: by hand"]
+#[ignore = "asserts nothing: run it by hand"]
 fn failover_to_an_asynchronous_standby_reports_data_loss() {
     run(async {
         let violations = print_violations(&fail_over(false).await);
-        println!("{violations} times something was lost with the primary, or followed from that");
+        println!("{violations} violations resulted from the loss of the primary");
     });
 }
 
-/// F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
+/// Fault F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
 /// `is_synchronous` says whether commits wait for the standby.
 async fn fail_over(is_synchronous: bool) -> History {
     let (primary, standby, url) = postgres::Server::start_with_standby().await;
@@ -270,7 +271,7 @@ async fn fail_over(is_synchronous: bool) -> History {
         let expected_metric = format!("vesta_router_database_durable{{loss=\"{loss}\"}} {}", u8::from(is_survived));
         let has_metric =
             async || http::get(cluster.routers[0].http, "/metrics").await.filter(|it| it.1.contains(&expected_metric));
-        until("the metric that says what the database promises", has_metric).await;
+        until("the database durability metric", has_metric).await;
     }
     let fail = async |scene: &mut Testbed, _| {
         scene.database.kill().await;
@@ -316,7 +317,7 @@ fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
     });
 }
 
-/// F19: connection managers are replaced one after the other, as by an upgrade.
+/// Fault F19: connection managers are replaced one after the other, as by an upgrade.
 #[test]
 fn every_session_survives_a_rolling_drain_of_connection_managers() {
     run(async {
@@ -346,7 +347,7 @@ fn every_session_survives_a_rolling_drain_of_connection_managers() {
         let stats = summary(&history);
         assert!(
             stats.resumptions >= 2 * plan.pairs as usize,
-            "the run is invalid: not everybody had to move: {stats:?}"
+            "the run is invalid: not every client had to resume: {stats:?}"
         );
         assert_eq!(stats.new_sessions, 0, "{stats:?}");
         assert_no_violations(&history);

@@ -35,7 +35,7 @@ async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
     clock
 }
 
-/// F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
+/// Fault F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
 /// connection, no leader changes, and archives keep growing.
 #[test]
 fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
@@ -67,7 +67,7 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
                     // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
                     (percent / 10..60).contains(&(offset * direction - seconds)).then_some(())
                 };
-                wait_for_evidence(&format!("the clock of {} goes wrong as it should", node.name), is_skewed).await;
+                wait_for_evidence(&format!("the clock of {} is skewed", node.name), is_skewed).await;
             }
             scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
             let after = (scene.clients.disconnections(), scene.cluster.status().await.terms);
@@ -89,8 +89,8 @@ fn starve(process: u32) -> Child {
     command.args(["-c", line, "sh", &process.to_string()]).kill_on_drop(true).spawn().expect("sh runs")
 }
 
-/// F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client makes
-/// progress. Leadership does not flap back to it.
+/// Fault F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client
+/// makes progress. Leadership does not flap back to it.
 #[test]
 fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
@@ -114,8 +114,8 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     });
 }
 
-/// F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing sessions
-/// keep working meanwhile. `VESTA_CROWD` sets the number of clients.
+/// Fault F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing
+/// sessions keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
 fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     let client_count = number_from_env("VESTA_CROWD", 1_000) as usize;
@@ -136,7 +136,7 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
             let config = cluster.access.client(&address(&format!("guest-{guest}")), MANAGER_A);
             logins.spawn(log_in_with_retries(config, logged_in.clone()));
         }
-        let login_queue_peak = wait_for_evidence("some wait for their turn", async || {
+        let login_queue_peak = wait_for_evidence("some logins wait for admission", async || {
             let peak = http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_logins_waiting_peak").await;
             peak.filter(|most| *most > 0)
         });
@@ -149,11 +149,11 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
                 }
                 send_until_delivered(&mut romeo, &mut juliet).await;
                 messages += 1;
-                until("somebody else to get in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
+                until("another client to log in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
             }
         };
         let (peak, messages) = tokio::join!(login_queue_peak, existing_traffic);
-        println!("{messages} messages of others came through while {client_count} clients came; {peak} waited at once");
+        println!("{messages} messages were delivered while {client_count} clients logged in; up to {peak} were queued");
         logins.shutdown().await;
     });
 }
@@ -170,7 +170,7 @@ async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Pla
     guest
 }
 
-/// F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
+/// Fault F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
 /// manager.
 #[test]
 fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
@@ -207,9 +207,9 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
         assert!(refusal.contains("resource-constraint"), "{refusal}");
         let refused =
             http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
-        assert!(refused > Some(0), "it was refused for another reason");
+        assert!(refused > Some(0), "the login was not refused by the memory limit");
         send_until_delivered(&mut romeo, &mut juliet).await;
-        send_until_delivered(guests.last_mut().expect("some were let in"), &mut juliet).await;
+        send_until_delivered(guests.last_mut().expect("some guests logged in"), &mut juliet).await;
         let mut elsewhere = online(&cluster, "tybalt", "street", MANAGER_B).await;
         send_until_delivered(&mut elsewhere, &mut juliet).await;
     });
@@ -229,7 +229,7 @@ fn cap_memory_at_current_use(process: u32) -> PathBuf {
     group
 }
 
-/// F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (F2).
+/// Fault F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (fault F2).
 #[test]
 #[ignore = "makes a control group on this machine: by hand"]
 fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
@@ -239,7 +239,7 @@ fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
         let output = within("a router to run out of memory", Box::pin(log_in_until_router_exits(&mut cluster))).await;
         let status = cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await;
         assert!(status.signal().is_some(), "{status}: {output}");
-        fs::remove_dir(group).expect("nobody is in it any more");
+        fs::remove_dir(group).expect("the control group is empty");
         send_until_delivered(&mut romeo, &mut juliet).await;
 
         cluster.routers[FAULTY_ROUTER].restart();
@@ -285,7 +285,7 @@ impl Disk {
     }
 }
 
-/// F16. One router loses power, then all of them at once. Every acknowledged write is still on their disks.
+/// Fault F16. One router loses power, then all of them at once. Every acknowledged write is still on their disks.
 #[test]
 fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
     sandbox::run(async {

@@ -19,7 +19,8 @@ async fn wait_for_limit_sharing(node: &Node, is_shared: bool) {
     .await;
 }
 
-/// F24 and T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is unavailable.
+/// Fault F24 and threat T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is
+/// unavailable.
 #[test]
 fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
     run(async {
@@ -55,7 +56,7 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
         for node in &cluster.managers {
             wait_for_limit_sharing(node, true).await;
             let warnings = node.process.log().matches("limits apply per connection manager").count();
-            assert_eq!(warnings, 2, "once for each time: {}", node.process.log());
+            assert_eq!(warnings, 2, "one warning per outage: {}", node.process.log());
         }
 
         // A client that guesses passwords at one connection manager is banned at the other as well.
@@ -71,7 +72,7 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
             newcomer.try_send(&vesta_tests::player::stream_header(DOMAIN)).await;
             newcomer.receive().await != Incoming::ConnectionEnd
         };
-        until("a ban to hold at the other connection manager", async || (!is_admitted().await).then_some(())).await;
+        until("the ban to apply at the other connection manager", async || (!is_admitted().await).then_some(())).await;
         romeo.ping().await;
         let config = cluster.managers[0].data_directory().with_file_name("vesta.toml");
         let ban = async |arguments: &[&str]| {
@@ -82,7 +83,7 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
         ban(&["lift", "127.0.0.1"]).await;
         until("a ban that was lifted to end", async || is_admitted().await.then_some(())).await;
         ban(&["add", "127.0.0.1", "--for", "2 h"]).await;
-        until("an operator's ban to hold", async || (!is_admitted().await).then_some(())).await;
+        until("an operator's ban to apply", async || (!is_admitted().await).then_some(())).await;
     });
 }
 
@@ -92,7 +93,7 @@ fn a_second_signal_ends_a_connection_manager_at_once() {
         let mut cluster = Cluster::start_with(&Options::with_overrides("clients.drain = '1 h'")).await;
         let [_, manager] = &mut cluster.managers[..] else { panic!("two connection managers") };
         manager.process.signal("TERM").await;
-        until("it to say that it leaves", async || {
+        until("the manager to report that it is draining", async || {
             http::get(manager.http, "/readyz").await.filter(|(status, _)| *status != 200)
         })
         .await;

@@ -1,4 +1,4 @@
-//! Routers and connection managers as an orchestrator treats them: shared certificates, new addresses, kept and deleted volumes.
+//! Tests nodes under an orchestrator such as Kubernetes: shared certificates, new addresses, kept and deleted volumes.
 
 use serde_json::Value;
 use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options, free_address};

@@ -1,4 +1,4 @@
-//! Pubsub, push, calls, groups and invitations in real deployments, with their `vesta ctl` commands.
+//! Tests pubsub, push, calls, groups and invitations in real deployments, with their `vesta ctl` commands.
 
 use std::collections::BTreeSet;
 

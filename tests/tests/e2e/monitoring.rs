@@ -1,4 +1,4 @@
-//! The dashboards and alerts of `deploy/monitoring`, evaluated by a real Prometheus on a cluster under load.
+//! Tests the dashboards and alerts of `deploy/monitoring` with a real Prometheus on a cluster under load.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -74,7 +74,7 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     let [panels, annotations] = dashboard_queries();
     let alerts = prometheus.alerts().await;
     assert!(panels.len() > 100 && alerts.len() > 20);
-    // An alert is `(query) condition`, and has a result only while it fires.
+    // An alert's expression has the form `(query) condition`, and has a result only while it fires.
     let measured = alerts.iter().map(|(_, expression)| &expression[..=expression.rfind(')').expect("a query")]);
     for query in panels.iter().map(String::as_str).chain(measured) {
         until(&format!("data for {query}"), async || prometheus.values(query).await.pop()).await;

@@ -39,13 +39,13 @@ fn blocked_log_output_does_not_stall_the_server() {
         let mut single = Single::start_with(&Options::with_overrides("telemetry.log = 'debug'")).await;
         single.process.kill().await;
         let log = single.directory().join("log");
-        std::fs::remove_file(&log).expect("it is there");
+        std::fs::remove_file(&log).expect("the item exists");
         assert!(std::process::Command::new("mkfifo").arg(&log).status().expect("mkfifo runs").success());
         let pipe = pipe::OpenOptions::new().read_write(true).open_sender(&log).expect("a pipe");
         single.restart().await;
         // Remove the FIFO, because reading it to its end would block forever.
-        std::fs::remove_file(&log).expect("it is there");
-        pipe.writable().await.expect("it has room");
+        std::fs::remove_file(&log).expect("the item exists");
+        pipe.writable().await.expect("the pipe is writable");
         while pipe.try_write(b"\n").is_ok() {}
 
         single.access.add_user(&address("romeo")).await;
@@ -132,9 +132,9 @@ fn rooms_are_administered_by_ctl() {
             assert!(shown.lines().any(|it| it == line), "{line:?} is not in\n{shown}");
         }
         ctl.ctl(&["room", "configure", &room, "roomname=The garden"], "").await.expect_success();
-        player.wait_for("what has changed", |it| it.child(ns::MUC_USER, "x").is_some()).await;
+        player.wait_for("the configuration change notice", |it| it.child(ns::MUC_USER, "x").is_some()).await;
         ctl.ctl(&["room", "kick", &room, "romeo", "--reason", "It is day"], "").await.expect_success();
-        let kicked = player.wait_for("the farewell", |it| it.attribute("type") == Some("unavailable")).await;
+        let kicked = player.wait_for("the kick", |it| it.attribute("type") == Some("unavailable")).await;
         assert!(format!("{kicked:?}").contains("It is day"), "{kicked:?}");
         player.send(&join_presence).await;
         player.wait_for("the subject", |it| it.child(ns::CLIENT, "subject").is_some()).await;

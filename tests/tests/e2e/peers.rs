@@ -29,7 +29,7 @@ fn script() -> PathBuf {
 }
 
 async fn run_for_output(command: &mut Command) -> String {
-    let output = within("a command to end", command.output()).await.expect("it runs");
+    let output = within("a command to end", command.output()).await.expect("the process runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
@@ -50,7 +50,7 @@ impl Prosody {
         let script_output =
             run_for_output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
         let address = script_output.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
-        let address = address.and_then(|address| address.parse().ok()).expect("it prints where it listens");
+        let address = address.and_then(|address| address.parse().ok()).expect("the script prints its address");
         let fingerprint = fingerprint(&directory.path().join("clients.pem")).await;
         let prosody = Self { directory, address, fingerprint };
         for name in ["romeo", "juliet"] {
@@ -104,7 +104,7 @@ impl Player {
     async fn wait_for<T>(&mut self, description: &str, mut wanted: impl FnMut(Event) -> Option<T>) -> T {
         within(description, async {
             loop {
-                let event = self.events.next().await.expect("the client lives");
+                let event = self.events.next().await.expect("the client keeps running");
                 self.resumptions += u32::from(matches!(event, Event::Resumed));
                 if let Some(found) = wanted(event) {
                     return found;
@@ -129,7 +129,7 @@ impl Player {
 
     async fn chat(&self, to: &str, body: &str) {
         let to = Jid::parse(to).expect("a JID");
-        within("a place for a message", self.client.chat(to, body)).await.expect("there is a session");
+        within("space in the send queue", self.client.chat(to, body)).await.expect("there is a session");
     }
 }
 
@@ -190,7 +190,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
         let unacknowledged = juliet
             .wait_for("a new session", |event| match event {
                 Event::NewSession { unacknowledged, .. } => Some(unacknowledged),
-                Event::Resumed => panic!("it was forgotten"),
+                Event::Resumed => panic!("the restarted server resumed the session"),
                 _ => None,
             })
             .await;
@@ -243,7 +243,7 @@ fn prosody_sends_carbons_and_routes_receipts() {
         let juliet = prosody.online("juliet", "balcony", prosody.address).await;
         let mut phone = prosody.online("juliet", "phone", prosody.address).await;
         let mut romeo = prosody.online("romeo", "orchard", prosody.address).await;
-        phone.client.enable_carbons().await.expect("it knows copies");
+        phone.client.enable_carbons().await.expect("Prosody supports carbons");
         let mut copy = async |expected: Direction, body: &str| {
             let (direction, copied) = phone
                 .wait_for("a copy", |event| match event {

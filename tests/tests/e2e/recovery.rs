@@ -19,7 +19,7 @@ pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration)
     times.sort_unstable();
     let median = times[times.len() / 2];
     let verdict = if median <= target { "met" } else { "MISSED" };
-    println!("{label}: {times:?}, median {median:?}; at most {target:?} are asked for: {verdict}");
+    println!("{label}: {times:?}, median {median:?}; target {target:?}: {verdict}");
 }
 
 /// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.

@@ -1,4 +1,4 @@
-//! Removing an account in a cluster: its rooms, and its unacked messages.
+//! Tests that removing an account in a cluster revokes its room affiliations and discards its unacked messages.
 
 use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options};

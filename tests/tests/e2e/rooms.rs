@@ -16,7 +16,8 @@ use vesta_tests::ledger::number_from_env;
 use vesta_tests::ledger::rooms::Rooms;
 use vesta_tests::{postgres, run};
 
-/// P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every message.
+/// Guarantee P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every
+/// message.
 #[test]
 fn rooms_survive_the_loss_of_server_processes() {
     run(async {
@@ -33,7 +34,7 @@ fn rooms_survive_the_loss_of_server_processes() {
         // Every router leads some shard, so killing each in turn changes the leader of every room.
         for router in 0..kills {
             for _ in 0..3 {
-                println!("everybody hears everybody within {} ms", rooms.probe_all().await.as_millis());
+                println!("a probe reached all occupants within {} ms", rooms.probe_all().await.as_millis());
             }
             cluster.routers[router].process.kill().await;
             println!("without router {router} after {} ms", rooms.probe_all().await.as_millis());
@@ -44,7 +45,7 @@ fn rooms_survive_the_loss_of_server_processes() {
             cluster.wait_until_settled().await;
             rooms.probe_all().await;
         }
-        // Half of the occupants resume at the other connection manager, and the rest notice nothing (P4).
+        // Half of the occupants resume at the other connection manager, and the rest notice nothing (guarantee P4).
         cluster.managers[1].process.kill().await;
         println!("without a connection manager after {} ms", rooms.probe_all().await.as_millis());
         cluster.managers[1].restart();

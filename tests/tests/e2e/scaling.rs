@@ -85,7 +85,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
             times.iter().max()
         );
         assert_eq!(check(&history), []);
-        assert!(stats.resumptions > 0, "the run is invalid: nobody had to move");
+        assert!(stats.resumptions > 0, "the run is invalid: no client had to resume");
         assert_eq!((stats.bounced, stats.new_sessions), (0, 0));
     });
 }
@@ -124,7 +124,7 @@ fn a_router_that_lost_its_disk_rejoins_the_cluster() {
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         cluster.routers[0].process.kill().await;
-        std::fs::remove_dir_all(cluster.routers[0].data_directory().join("raft")).expect("its log was there");
+        std::fs::remove_dir_all(cluster.routers[0].data_directory().join("raft")).expect("the Raft log exists");
         cluster.routers[0].restart();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         cluster.wait_until_ready().await;
@@ -194,8 +194,8 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     });
 }
 
-/// F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster recover`,
-/// everything that was acknowledged is still there, and clients only have to log in again.
+/// Fault F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster
+/// recover`, everything that was acknowledged is still there, and clients only have to log in again.
 #[test]
 fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     const LOST: [usize; 2] = [0, 2];
@@ -217,16 +217,16 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
 
         for lost in LOST {
             cluster.routers[lost].process.kill().await;
-            std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("its log was there");
+            std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("the Raft log exists");
         }
         let leads_nothing = async || (cluster.routers[SURVIVOR].led_shards().await == Some(0)).then_some(());
-        until("the last router to know that it has no majority", leads_nothing).await;
+        until("the last router to lose its leaderships", leads_nothing).await;
         let log_offset = LOST.map(|lost| cluster.routers[lost].process.log().len());
         LOST.iter().for_each(|lost| cluster.routers[*lost].restart());
         for (lost, log_offset) in LOST.into_iter().zip(log_offset) {
             let log = || cluster.routers[lost].process.log();
             let waits = async || log()[log_offset..].contains("waiting to be admitted").then_some(());
-            until("a router without a disk to find nobody who could admit it", waits).await;
+            until("a router without data to wait for admission", waits).await;
         }
         let count_before = workload.acked();
         for router in &mut cluster.routers {
@@ -270,7 +270,7 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
             let mut place = ProcessOptions { host: Some(host.clone()), ..ProcessOptions::default() };
             if name.starts_with("router") {
                 network.add_host_name(NAME, &host);
-                let zone = zones.next().expect("they go round");
+                let zone = zones.next().expect("the iterator cycles");
                 place.environment.push(("VESTA_CLUSTER_ZONE".into(), (*zone).into()));
             }
             place
@@ -345,13 +345,13 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
     });
 }
 
-/// P7, F18: upgrades each node to the next release, routers first, while clients send messages. The first router and the first connection
-/// manager are rolled back once and then upgraded again.
+/// Fault F18 and guarantee P7: upgrades each node to the next release, routers first, while clients send messages. The first router and the
+/// first connection manager are rolled back once and then upgraded again.
 #[test]
 #[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
 fn cluster_survives_a_rolling_upgrade_with_rollback() {
     run(async {
-        let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("it names an older build"));
+        let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build"));
         let older = |_: &str| ProcessOptions { program: Some(previous.clone()), ..ProcessOptions::default() };
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
         let mut cluster = Cluster::start_with_placement(3, &options, &postgres::create_database().await, older).await;

@@ -31,14 +31,14 @@ async fn run_script(script: &str, access: &Access, mut drop_connection: impl Asy
         .kill_on_drop(true)
         .spawn()
         .expect("python runs");
-    let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
-    while let Some(line) = within("slixmpp to go on", lines.next_line()).await.expect("text") {
+    let mut lines = BufReader::new(child.stdout.take().expect("the stream is piped")).lines();
+    while let Some(line) = within("slixmpp's next output line", lines.next_line()).await.expect("text") {
         println!("{line}");
         if line == "lose juliet" {
             drop_connection().await;
         }
     }
-    let status = within("slixmpp to end", child.wait()).await.expect("it can be waited for");
+    let status = within("slixmpp to end", child.wait()).await.expect("the child process can be awaited");
     assert!(status.success(), "the slixmpp script failed: {status}");
 }
 
@@ -60,7 +60,7 @@ fn slixmpp_muc_conformance_checks_pass() {
     });
 }
 
-/// XEP-0045, use case by use case.
+/// Runs each use case of XEP-0045.
 #[test]
 fn slixmpp_completes_every_muc_use_case() {
     run(async {

@@ -80,7 +80,7 @@ fn crates_have_only_allowed_dependencies() {
         let (always, tests) = allowed.split_once('[').unwrap_or((allowed, ""));
         let list = |text: &str| text.split([' ', ']']).filter(|it| !it.is_empty()).map(str::to_owned).collect();
         let (always, tests): (BTreeSet<String>, BTreeSet<String>) = (list(always), list(tests));
-        let remedy = "let them meet in a crate that both may use, or change ARCHITECTURE.md first";
+        let remedy = "move the shared code to a crate that both may use, or change ARCHITECTURE.md first";
         let forbidden: Vec<_> = used.difference(&always).collect();
         assert!(forbidden.is_empty(), "{name} may not use {forbidden:?}: {remedy}");
         let forbidden: Vec<_> = in_tests.iter().filter(|it| !always.contains(*it) && !tests.contains(*it)).collect();

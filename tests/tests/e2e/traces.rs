@@ -1,4 +1,4 @@
-//! Traces across the processes of a cluster, and the `OTEL_*` variables.
+//! Tests traces across the processes of a cluster, and the `OTEL_*` variables.
 
 use std::collections::BTreeSet;
 

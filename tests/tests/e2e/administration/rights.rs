@@ -1,5 +1,5 @@
-//! Tests indirect privilege escalation: through derived credentials (threat T20), settings that name accounts (T49), and service domains
-//! (T63).
+//! Tests indirect privilege escalation: through derived credentials (threat T20), settings that name accounts (threat T49), and service
+//! domains (threat T63).
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The bridges, against real IRC servers, Mosquitto and Synapse.
+//! Tests the bridges against real IRC servers, Mosquitto and Synapse.
 
 mod irc;
 mod matrix;
@@ -26,7 +26,7 @@ pub fn write_file(directory: &Path, name: &str, text: &str) -> String {
 fn world_writable_directory() -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::set_permissions(directory.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777))
-        .expect("it is ours");
+        .expect("the test owns the resource");
     directory
 }
 

@@ -56,7 +56,7 @@ impl Broker {
     }
 
     async fn stop(&mut self) {
-        self.process.take().expect("it runs").terminate().await;
+        self.process.take().expect("the process runs").terminate().await;
     }
 
     /// Runs `mosquitto_pub` with QoS 1. `input` is empty, or a shell command ending in `|` that supplies its standard input.

@@ -1,4 +1,4 @@
-//! External components, written with the client library and with slixmpp.
+//! Tests external components written with the client library and with slixmpp.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -187,7 +187,7 @@ fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
     });
 }
 
-/// T54, T55. The test acts as the server of `mantua.test`, at first without a client certificate.
+/// Threats T54 and T55. The test acts as the server of `mantua.test`, at first without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     run(async {

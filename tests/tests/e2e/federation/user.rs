@@ -41,7 +41,7 @@ impl User {
                             Some(query) => {
                                 let identity = Element::new(ns::DISCO_INFO, "identity").with("category", "client").with("type", "pc");
                                 let feature = Element::new(ns::DISCO_INFO, "feature").with("var", format!("{NODE}+notify"));
-                                player.stream().send(&stanza.result(Some(&query.with_children([identity, feature])))).await.expect("it is connected");
+                                player.stream().send(&stanza.result(Some(&query.with_children([identity, feature])))).await.expect("the client is connected");
                             }
                             None => incoming.send(stanza.to_element().expect("XML")).expect("the user exists"),
                         }
@@ -61,7 +61,7 @@ impl User {
     }
 
     pub fn send(&self, text: impl Into<String>) {
-        self.out.send(text.into()).expect("it is connected");
+        self.out.send(text.into()).expect("the client is connected");
     }
 
     pub fn chat(&self, to: &str, body: &str) {

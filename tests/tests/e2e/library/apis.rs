@@ -94,7 +94,7 @@ async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> Outcome 
     {
     }
     assert_eq!(romeo.avatar(&juliet.account).await?, Some(avatar));
-    // Prosody has no user search here.
+    // The test's Prosody has no user search.
     if server.implementation != "prosody" {
         let service = romeo.find_services(search::NAMESPACE).await?.remove(0).0;
         let form = romeo.search_form(&service).await?.expect("a form");
@@ -116,7 +116,7 @@ async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     juliet.set_bookmark(&bookmark).await?;
     let (stored, joined) = juliet.autojoin().await?.remove(0);
     assert_eq!((stored, room.with_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
-    // Prosody and ejabberd have no message moderation here.
+    // The test's Prosody and ejabberd have no message moderation.
     if server.implementation == "vesta" {
         let mut messages = romeo.messages();
         joined?.send("Spam").await?;
@@ -211,7 +211,7 @@ async fn check_settings(server: &Server, romeo: &User) -> Outcome {
     assert_eq!(next(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
     romeo.unblock(&tybalt).await?;
     assert_eq!(next(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
-    // Prosody has no push notifications here.
+    // The test's Prosody has no push notifications.
     if server.implementation != "prosody" {
         romeo.enable_push(&server.jid("pubsub."), "phone", &[("secret", "hush")]).await?;
         romeo.disable_push(&server.jid("pubsub."), Some("phone")).await?;

@@ -1,4 +1,4 @@
-//! A call from headless Chromium to the example `call`. The library turns the browser's SDP into Jingle and back.
+//! Tests a call from headless Chromium to the example `call`. The library turns the browser's SDP into Jingle and back.
 
 use axum::Router;
 use axum::response::Html;

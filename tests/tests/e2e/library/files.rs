@@ -1,4 +1,4 @@
-//! File transfer between two clients of the library, and the server's SOCKS5 proxy.
+//! Tests file transfer between two clients of the library, and the server's SOCKS5 proxy.
 
 use std::io::Cursor;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! The client library's APIs, transports and file transfers, against Vesta, Prosody and ejabberd.
+//! Tests the client library's APIs, transports and file transfers against Vesta, Prosody and ejabberd.
 
 mod apis;
 mod call;
@@ -15,7 +15,7 @@ use vesta_tests::{run, within};
 use self::server::Server;
 
 async fn next<T>(subscription: &mut Subscription<T>) -> T {
-    within(std::any::type_name::<T>(), subscription.next()).await.expect("the client lives")
+    within(std::any::type_name::<T>(), subscription.next()).await.expect("the client keeps running")
 }
 
 async fn check_everything(server: Server) {

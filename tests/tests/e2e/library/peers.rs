@@ -1,4 +1,4 @@
-//! Files to and from slixmpp and Smack. Each peer sends back the file that it has received.
+//! Tests file transfer to and from slixmpp and Smack. Each peer sends back the file that it has received.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The limits of streams and of the web listener. The flood comes from one loopback address, and another one must still be served.
+//! Tests the limits of streams and of the web listener. One loopback address floods the server, and another must still be served.
 
 use std::net::SocketAddr;
 
@@ -49,7 +49,7 @@ async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     get
 }
 
-/// Slightly exceeds the limit named `row`, and returns the server's refusal. Returns `None` if this file does not test that limit.
+/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
 pub async fn probe(server: &Single, [web, proxy]: [SocketAddr; 2], row: &str, name: &str) -> Option<String> {
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);

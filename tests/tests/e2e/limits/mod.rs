@@ -1,5 +1,5 @@
-//! Tests each limit in the table of `docs/operators/limits.md` (P7). Just past each limit, the server must give the documented refusal,
-//! stay under a memory cap, and keep serving another user's round trips.
+//! Tests each limit in the table of `docs/operators/limits.md` (guarantee P7). Just past each limit, the server must give the documented
+//! refusal, stay under a memory cap, and keep serving another user's round trips.
 //!
 //! | file | limits |
 //! |---|---|
@@ -107,7 +107,7 @@ async fn new_user(server: &Single, name: &str) -> Player {
     Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
 }
 
-/// Slightly exceeds the limit named `row`, and returns the server's refusal.
+/// Slightly exceeds the limit `limit_name`, and returns the server's refusal.
 async fn probe(server: &Single, listeners: [SocketAddr; 2], row: &str, account: String) -> String {
     eprintln!("{account}: {row}");
     if let Some(refusal) = connections::probe(server, listeners, row, &account).await {

@@ -1,4 +1,4 @@
-//! The limits on stanzas that clients have not acknowledged.
+//! Tests the limits on stanzas that clients have not acknowledged.
 
 use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
@@ -23,7 +23,7 @@ async fn flood(sender: &mut Player, to: &str, count: usize) {
     }
 }
 
-/// Slightly exceeds the limit named `row`, and returns the server's refusal. Returns `None` if this file does not test that limit.
+/// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
 pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
     let reader = format!("{name}-reader@{DOMAIN}");
     match row {

@@ -1,4 +1,4 @@
-//! The limits that a client reaches with stanzas.
+//! Tests the limits that a client reaches with stanzas.
 
 use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::player::Player;
@@ -66,7 +66,7 @@ fn repeat_with_index(count: usize, stanza: impl Fn(usize) -> String) -> Vec<Stri
     (0..count).map(stanza).collect()
 }
 
-/// Slightly exceeds the limit named `row` from a new account, and returns the server's refusal.
+/// Slightly exceeds the limit `limit_name` from a new account, and returns the server's refusal.
 pub async fn probe(server: &Single, row: &str, name: &str) -> String {
     let (mut player, row) = (new_user(server, name).await, row.trim_matches('`'));
     let filler = |bytes: usize| "x".repeat(bytes);

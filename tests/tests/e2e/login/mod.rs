@@ -1,4 +1,4 @@
-//! Ways to log in, against real directories, providers and clients.
+//! Tests the login methods against real LDAP directories, identity providers and clients.
 
 mod active_directory;
 mod fast;

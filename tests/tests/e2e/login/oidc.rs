@@ -1,4 +1,4 @@
-//! OAUTHBEARER with the npm package `oidc-provider`. The console's login is tested in `tests/browser`.
+//! Tests OAUTHBEARER logins with the npm package `oidc-provider`. The console's login is tested in `tests/browser`.
 
 use std::path::Path;
 

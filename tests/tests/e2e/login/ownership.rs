@@ -1,4 +1,4 @@
-//! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it (T62).
+//! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it (threat T62).
 
 use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
 use vesta_tests::pki::Ca;

@@ -1,4 +1,4 @@
-//! Client certificates, guests, password rules and requirements on TLS.
+//! Tests client certificates, anonymous guests, password rules and TLS requirements.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Tests that streams, resumption and push registrations are revoked when the account's credential generation rises (T20).
+//! Tests that streams, resumption and push registrations are revoked when the account's credential generation rises (threat T20).
 
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::encode_base64;

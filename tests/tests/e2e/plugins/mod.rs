@@ -1,4 +1,4 @@
-//! Extensions, gRPC plug-ins, webhooks and rules.
+//! Tests extensions, gRPC plug-ins, webhooks and rules.
 
 mod grpc;
 mod rules;

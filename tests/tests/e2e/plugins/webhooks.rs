@@ -1,4 +1,4 @@
-//! Webhooks, checked by the Standard Webhooks library.
+//! Tests webhooks, and verifies their signatures with the Standard Webhooks library.
 
 use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
 use vesta_tests::{postgres, run, until};

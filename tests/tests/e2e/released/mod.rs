@@ -1,4 +1,4 @@
-//! Compatibility with the releases: their stored data and their default configurations.
+//! Tests compatibility with past releases: their stored data and their default configurations.
 //!
 //! `tests/released/COMMIT` holds files that a release's binary wrote while it performed the `write*.xmpp` transcripts there. The tests
 //! start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files never change.

@@ -1,4 +1,4 @@
-//! Certificates from Pebble, the test server of Let's Encrypt.
+//! Tests ACME certificates from Pebble, the test server of Let's Encrypt.
 
 use std::net::SocketAddr;
 use std::path::Path;

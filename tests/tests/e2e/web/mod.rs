@@ -57,7 +57,7 @@ async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Str
 /// Returns the next element called `name`, and skips everything before it.
 async fn next_element(stream: &mut Stream, name: &str) -> Element {
     loop {
-        let element = match within(name, stream.next()).await.expect("the stream goes on") {
+        let element = match within(name, stream.next()).await.expect("the stream stays open") {
             Item::Stanza(stanza) => stanza.to_element().expect("valid XML"),
             Item::Element(element) => element,
             _ => continue,

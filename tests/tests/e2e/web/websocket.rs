@@ -77,7 +77,7 @@ async fn resume(stream: &mut Stream, id: &str, handled: usize) {
         (stream_header(DOMAIN), "features"),
         (format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='{handled}'/>"), "resumed"),
     ] {
-        stream.send_raw(request.as_bytes()).await.expect("it is connected");
+        stream.send_raw(request.as_bytes()).await.expect("the client is connected");
         next_element(stream, response).await;
         if response == "success" {
             stream.restart();
