@@ -21,11 +21,11 @@ use crate::{Client, IqRequest, random, stanza};
 
 const REPLY: &str = "urn:xmpp:reply:0";
 const FALLBACK: &str = "urn:xmpp:fallback:0";
-/// Marks a message that a program has sent in answer to another one.
+/// The namespace of the element that marks a message as a bot's automatic reply.
 const AUTOMATIC: &str = "urn:vesta:automatic";
 const OOB: &str = "jabber:x:oob";
 
-/// The features of this module, for [`Client::advertise`].
+/// The disco features of the message extensions in this module, for [`Client::advertise`].
 pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY, ns::REACTIONS, ns::RETRACTION];
 
 /// The chat state of a conversation partner (XEP-0085).
@@ -187,7 +187,7 @@ impl Message {
         )
     }
 
-    /// A reply to this message.
+    /// Builds a reply to this message (XEP-0461).
     pub fn reply(&self, body: &str) -> Envelope {
         self.build_response(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
     }

@@ -11,7 +11,7 @@ use crate::Error;
 /// The maximum number of requests that may wait for a response at once.
 pub const PENDING_MAX: usize = 1024;
 
-/// Outstanding requests by id. Only a response from the request's recipient is accepted (threat T23).
+/// Outstanding IQ requests by id. Only a response from the request's recipient is accepted (threat T23).
 #[derive(Default)]
 pub(crate) struct PendingRequests {
     requests: HashMap<Box<str>, Request>,

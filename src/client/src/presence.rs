@@ -1,4 +1,4 @@
-//! A received presence, parsed.
+//! The parsed form of a received presence stanza.
 
 use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaType, ns};
 
@@ -10,9 +10,9 @@ use crate::stanza::Show;
 pub struct Presence {
     /// The sender; `None` for the client's own account.
     pub from: Option<Jid>,
-    /// The type.
+    /// The presence's `type` attribute.
     pub kind: PresenceType,
-    /// The sender's availability; `None` if it is simply available or unavailable.
+    /// The sender's `<show/>` value; `None` if the presence has none.
     pub show: Option<Show>,
     /// The sender's status text.
     pub status: Option<String>,

@@ -45,7 +45,7 @@ fn parse_item(element: &Element) -> Item {
 }
 
 impl Notification {
-    /// The notifications in a message.
+    /// Parses all pubsub notifications in a message.
     pub fn all(message: &Envelope) -> Vec<Self> {
         let (Some(element), Some(service)) = (message_element(message, ns::PUBSUB_EVENT), &message.from) else {
             return Vec::new();

@@ -5,7 +5,7 @@ pub(crate) fn fill(bytes: &mut [u8]) {
     aws_lc_rs::rand::fill(bytes).expect("the process has a source of randomness");
 }
 
-/// A random number.
+/// Generates a random 64-bit number.
 pub(crate) fn number() -> u64 {
     let mut bytes = [0; 8];
     fill(&mut bytes);

@@ -54,7 +54,7 @@ impl Client {
         self.send(stanza::available(show, status, priority)).await
     }
 
-    /// Becomes available, with no status and the default priority. [`Client::set_presence`] sets those too.
+    /// Sends available presence with no status and the default priority. Use [`Client::set_presence`] to set those.
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -62,7 +62,7 @@ impl Client {
         self.set_presence(None, None, 0).await
     }
 
-    /// Becomes unavailable without ending the session (RFC 6121 §4.5).
+    /// Sends unavailable presence without ending the session (RFC 6121 §4.5).
     ///
     /// # Errors
     /// As [`Client::send`].
@@ -78,7 +78,7 @@ impl Client {
         self.send_subscription(PresenceType::Subscribe, contact).await
     }
 
-    /// Lets a contact see our presence (RFC 6121 §3.1.4), also before it has asked (§3.4).
+    /// Approves a contact's subscription to our presence (RFC 6121 §3.1.4), or pre-approves it (§3.4).
     ///
     /// # Errors
     /// As [`Client::send`].

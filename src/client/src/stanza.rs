@@ -19,7 +19,7 @@ pub enum Show {
 }
 
 impl Show {
-    /// The element's text.
+    /// The text of the `<show/>` element, such as `dnd`.
     pub fn name(self) -> &'static str {
         match self {
             Show::Away => "away",

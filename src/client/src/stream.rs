@@ -43,7 +43,7 @@ pub struct Stream {
     transport: Box<dyn Transport>,
     input: Input,
     limits: Limits,
-    /// The endpoint, if the stream was dialled.
+    /// The server endpoint; `None` if the caller supplied the transport.
     endpoint: Option<Endpoint>,
     tls: Option<TlsInfo>,
     bindings: ChannelBindings,
@@ -84,7 +84,7 @@ impl SessionStart {
     fn into_established(self) -> Result<Established, Error> {
         match self {
             SessionStart::Bound(established, _) => Ok(established),
-            SessionStart::Resumed { .. } => Err(Failure::Protocol("a stream goes on that was not asked for").into()),
+            SessionStart::Resumed { .. } => Err(Failure::Protocol("the server resumed a stream without a resumption request").into()),
         }
     }
 }
@@ -310,7 +310,7 @@ impl Stream {
         self.input.scanner = Scanner::new(self.limits);
     }
 
-    /// The endpoint; `None` if the stream was not dialled.
+    /// The server endpoint; `None` if the caller supplied the transport.
     pub(crate) fn endpoint(&self) -> Option<&Endpoint> {
         self.endpoint.as_ref()
     }
@@ -330,7 +330,7 @@ impl Stream {
         &self.bindings
     }
 
-    /// Writes bytes as they are, and flushes.
+    /// Writes raw bytes to the connection and flushes it.
     ///
     /// # Errors
     /// The connection broke.

@@ -82,7 +82,7 @@ fn system_roots() -> Result<RootCertStore, Error> {
     let (added, _) = roots.add_parsable_certificates(found.certs);
     if added == 0 {
         let reasons: Vec<_> = found.errors.iter().map(ToString::to_string).collect();
-        return Err(Error::Tls(format!("the system trusts no certificate authority. {}", reasons.join("; "))));
+        return Err(Error::Tls(format!("the system has no trusted CA certificates. {}", reasons.join("; "))));
     }
     Ok(roots)
 }

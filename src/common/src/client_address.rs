@@ -17,8 +17,8 @@ pub fn is_in(ranges: &[IpNet], ip: IpAddr) -> bool {
     ranges.iter().any(|range| range.contains(&ip.to_canonical()))
 }
 
-/// The sender of an HTTP request from `peer`: the last hop in the `X-Forwarded-For` values that is not a trusted proxy. The client
-/// itself may have written the hops before that one. If a proxy's hop is unreadable, the proxy counts as the sender.
+/// Returns the client address of an HTTP request from `peer`: the last `X-Forwarded-For` hop that is not a trusted proxy. The client can
+/// forge the earlier hops. If a hop cannot be parsed, the proxy that added it counts as the client.
 pub fn behind_proxies<'a>(
     peer: IpAddr,
     forwarded_for: impl DoubleEndedIterator<Item = &'a [u8]>,

@@ -13,7 +13,7 @@ use url::{Host, Url};
 
 use crate::address::is_public;
 
-/// Which private addresses may be reached.
+/// The allow list of private addresses that outbound requests may connect to.
 #[derive(Clone, Debug, Default)]
 pub struct Allowed {
     /// The private address ranges that are allowed.
@@ -23,7 +23,7 @@ pub struct Allowed {
 }
 
 impl Allowed {
-    /// Checks one address of a host.
+    /// Checks that `address`, to which `host` resolves, is public or on the allow list.
     ///
     /// # Errors
     /// The address is private and not allowed.
@@ -69,10 +69,10 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client whose requests take at most `timeout`. `ca` replaces the system's CAs.
+    /// Creates a client whose requests time out after `timeout`. The certificates in the file `ca` replace the system's CAs.
     ///
     /// # Errors
-    /// `ca` is unusable.
+    /// The file `ca` is unreadable, or has no usable certificate.
     pub fn new(allowed: Allowed, ca: Option<&Path>, timeout: Duration) -> Result<Self, String> {
         let inner = reqwest::Client::builder()
             .tls_backend_preconfigured(crate::tls::client_config(ca)?)
@@ -84,7 +84,7 @@ impl Client {
         Ok(Self { inner: inner.build().map_err(|error| describe(&error))?, allowed: Arc::new(allowed) })
     }
 
-    /// Begins a request.
+    /// Starts building a request, after checking the URL's address.
     ///
     /// # Errors
     /// The URL is invalid, or names a private address.
@@ -111,7 +111,7 @@ pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCo
     Ok((response.status(), body))
 }
 
-/// An error's root cause.
+/// Returns the message of an error's root cause.
 pub fn describe(error: &(dyn std::error::Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error).to_string()
 }

@@ -7,9 +7,9 @@
 //! | [`address`] | address ranges, and which addresses are public |
 //! | [`client_address`], [`proxy_protocol`] | how listeners identify a client's address, also behind a proxy |
 //! | [`rate`], [`per_address`] | token buckets, and per-address connection limits |
-//! | [`pool`] | limited resources, of which each party gets a share |
-//! | [`text`] | text from other systems |
-//! | [`tls`] | trust for outbound TLS |
+//! | [`pool`] | resource pools with a quota per address, account or server |
+//! | [`text`] | sanitizing and escaping untrusted text |
+//! | [`tls`] | the trusted CAs for outbound TLS |
 //! | [`http`] | the HTTP client for outbound requests |
 
 pub mod address;

@@ -11,7 +11,7 @@ use crate::rate::{Bucket, Rate};
 /// The table size that triggers the first cleanup.
 const CLEANUP_THRESHOLD: usize = 1024;
 
-/// The limit that refuses a connection.
+/// The reason that a connection is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The address has too many open connections.
@@ -36,7 +36,7 @@ struct AddressState {
 }
 
 impl PerAddress {
-    /// An empty table, in which each address may open connections at `rate`.
+    /// Creates an empty table in which each address may open connections at `rate`.
     pub fn new(rate: Rate) -> Self {
         Self { rate, addresses: HashMap::new(), cleanup_threshold: CLEANUP_THRESHOLD }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The size of a pool, and of one party's share.
+/// The capacity of a pool, and the quota (`share`) of one party, such as an address or an account.
 ///
 /// A party's share shrinks in proportion to the other parties' usage, like the dynamic buffer thresholds of a network switch. So even a
 /// party that takes its whole share leaves capacity for the next one.
@@ -21,7 +21,8 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// Whether a party that holds `own` of `total` may take `amount` more. Its first request only has to fit into the pool.
+    /// Whether a party that uses `own` of the pool's `total` usage may take `amount` more. A party's first request is limited only by the
+    /// pool's capacity.
     pub fn admits(self, total: u64, own: u64, amount: u64) -> bool {
         let left_by_others = self.capacity.saturating_sub(total.saturating_sub(own));
         let allowance = u128::from(self.share) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
@@ -29,7 +30,7 @@ impl Budget {
     }
 }
 
-/// A resource pool with a share for each party of type `P`. Clones refer to the same pool.
+/// A resource pool with a quota for each party. `P` identifies a party, such as an IP address. Clones refer to the same pool.
 #[derive(Clone, Debug)]
 pub struct Pool<P>(Arc<Inner<P>>);
 
@@ -55,13 +56,13 @@ pub struct Permit<P: Eq + Hash> {
 }
 
 impl<P: Clone + Eq + Hash> Pool<P> {
-    /// An unused pool.
+    /// Creates a pool with its whole capacity free.
     pub fn new(budget: Budget) -> Self {
         let usage = Mutex::new(Usage { total: 0, by_party: HashMap::new() });
         Self(Arc::new(Inner { budget, usage, released: Notify::new() }))
     }
 
-    /// Takes `amount` for a party, if its share allows. Without a party, only the capacity counts.
+    /// Takes `amount` from the pool if the party's quota allows it. Without a party, only the pool's capacity is checked.
     pub fn try_take(&self, party: Option<P>, amount: u64) -> Option<Permit<P>> {
         let mut permit = Permit { pool: self.0.clone(), party, amount: 0 };
         permit.try_grow(amount).then_some(permit)
@@ -81,7 +82,7 @@ impl<P: Clone + Eq + Hash> Pool<P> {
 }
 
 impl<P: Clone + Eq + Hash> Permit<P> {
-    /// Takes `amount` more, if the party's share allows.
+    /// Adds `amount` to the permit, and returns whether the party's quota allowed it.
     pub fn try_grow(&mut self, amount: u64) -> bool {
         let mut usage = self.pool.usage.lock();
         let own = self.party.as_ref().and_then(|party| usage.by_party.get(party)).copied().unwrap_or(0);

@@ -45,7 +45,7 @@ async fn read_v1(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
         }
         let available = stream.peek(&mut line[length..]).await?;
         let end_of_line = line[length..length + available].iter().position(|byte| *byte == b'\n');
-        // At least one byte, so that the end of the stream is an error.
+        // Read at least one byte, so that `read_exact` fails if the stream has ended.
         let wanted = end_of_line.map_or(available, |at| at + 1).max(1);
         length += stream.read_exact(&mut line[length..length + wanted]).await?;
     }

@@ -1,4 +1,4 @@
-//! Durations and sizes as people write them: `30 s`, `256 KiB`.
+//! Parses and formats durations and sizes with units, such as `30 s` and `256 KiB`.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -84,7 +84,7 @@ impl TryFrom<String> for Size {
     type Error = String;
     fn try_from(text: String) -> Result<Self, String> {
         match text.trim().to_lowercase().replace("bytes", "b").parse::<ByteSize>() {
-            // The parser saturates.
+            // The parser returns `u64::MAX` on overflow.
             Ok(size) if size.as_u64() == u64::MAX => Err(format!("{text:?} is too large")),
             Ok(size) => Ok(Self(size.as_u64())),
             Err(_) => {

@@ -22,7 +22,7 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// A full bucket.
+    /// Creates a full bucket.
     #[inline]
     pub fn new(rate: Rate, now: Instant) -> Self {
         Self { tokens: rate.burst, refilled_at: now }

@@ -21,7 +21,7 @@ impl std::fmt::Debug for Hidden {
     }
 }
 
-/// A file's text, without a byte order mark and without line breaks at its end.
+/// Reads a secret from a file, and strips a byte order mark and trailing line breaks.
 ///
 /// # Errors
 /// The file is unreadable, empty, larger than 64 KiB or not UTF-8.
@@ -40,7 +40,7 @@ pub fn read(path: &Path) -> Result<String, String> {
     }
 }
 
-/// The current content of `file` if there is one, and otherwise `value` unless it is empty.
+/// Reads the secret from `file` if one is given, and otherwise returns `value`. An empty value yields `None`.
 ///
 /// # Errors
 /// See [`read`].

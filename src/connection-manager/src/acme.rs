@@ -1,7 +1,7 @@
 //! Obtains and renews certificates by ACME (RFC 8555), with the HTTP-01 challenge.
 //!
-//! The account, the certificates and the pending challenges are [shared state](crate::shared_state). So the manager that gets a
-//! name's lease orders its certificate, any manager answers the challenge, and all install the result.
+//! The account, the certificates and the pending challenges are [shared state](crate::shared_state). The connection manager that acquires a
+//! name's lease orders its certificate. Any manager can answer the challenge, and all managers install the certificate.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -36,7 +36,7 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 /// The ACME settings: the names that need certificates, and the server that issues them.
 #[derive(Clone, Debug)]
 pub struct AcmeConfig {
-    /// Each of these names gets a certificate.
+    /// The domain names to obtain certificates for.
     pub names: Vec<String>,
     /// The URL of the ACME directory.
     pub directory: String,
@@ -69,7 +69,7 @@ impl AcmeConfig {
 pub(crate) struct Acme {
     config: AcmeConfig,
     shared: Arc<Shared>,
-    /// Replaces the configured names when hosts change at run time.
+    /// The current names to obtain certificates for. They change when hosts are added or removed at run time.
     names: watch::Sender<Vec<String>>,
     has_loaded: AtomicBool,
 }
@@ -134,7 +134,7 @@ impl Acme {
         Ok(())
     }
 
-    /// Orders a certificate unless another manager does. Returns whether a new one is stored.
+    /// Orders a certificate unless another manager holds the lease. Returns whether a new certificate was stored.
     async fn renew(&self, name: &str) -> bool {
         // If the routers are unreachable, `load_certificate` has reported that.
         if SharedState::new(&self.shared).try_lease(&self.config.key("lease", name), LEASE_DURATION).await != Ok(true) {

@@ -29,10 +29,10 @@ pub(crate) struct Budgets {
     pub(crate) anonymous_connections: Option<Pool<AnonymousSource>>,
     /// Login slots that TLS handshakes may hold while they wait for their clients.
     pub(crate) handshakes: Pool<IpAddr>,
-    /// Bytes of incomplete BOSH requests, by address; and those of large requests, by account.
+    /// Bytes of incomplete BOSH requests: small requests are counted by address, and large ones by account.
     pub(crate) small_requests: Pool<IpAddr>,
     pub(crate) large_requests: Pool<String>,
-    /// Uploads, and the bytes of their buffers, by account.
+    /// The number of uploads in progress and the bytes of their buffers, both counted by account.
     pub(crate) uploads: Pool<String>,
     pub(crate) upload_buffers: Pool<String>,
     pub(crate) downloads: Pool<IpAddr>,

@@ -1,4 +1,4 @@
-//! The sockets of the SOCKS5 proxy (XEP-0065). The routers' module `proxy` pairs them.
+//! Serves the sockets of the SOCKS5 proxy (XEP-0065). The `proxy` module on the routers pairs the two sockets of a transfer.
 //!
 //! The party that connects second drives the stream. It reads from and writes to the first party's socket by requests, which go through
 //! a router if that socket is at another manager. One request per direction is in flight, which gives backpressure.
@@ -58,7 +58,7 @@ impl Drop for ConnectionGuard<'_> {
 }
 
 impl Bytestreams {
-    /// Whether a request from another manager is for this module.
+    /// Whether a request relayed from another connection manager is a bytestream read or write.
     pub(crate) fn is_request(payload: &[u8]) -> bool {
         matches!(payload.first(), Some(&(READ | WRITE)))
     }

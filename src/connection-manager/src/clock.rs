@@ -15,7 +15,7 @@ impl Clock {
         Self { start: Instant::now() }
     }
 
-    /// Seconds since the start.
+    /// Seconds since the connection manager started.
     pub(crate) fn now_s(&self) -> u32 {
         seconds(self.start.elapsed())
     }

@@ -22,7 +22,7 @@ pub struct Config {
     pub starttls: Vec<SocketAddr>,
     /// Listen addresses for direct TLS (XEP-0368).
     pub direct_tls: Vec<SocketAddr>,
-    /// The HTTP listeners and what they serve.
+    /// The settings of the HTTP and HTTPS listeners.
     pub web: crate::web::WebConfig,
     /// Streams with other servers and components. `None` disables them.
     pub peers: Option<crate::peers::PeersConfig>,
@@ -100,7 +100,7 @@ impl Config {
 /// The sources of TLS certificates.
 #[derive(Clone, Debug)]
 pub struct TlsConfig {
-    /// Certificates from files. A host without one gets a self-signed one.
+    /// Certificates loaded from files. A host that has none gets a self-signed certificate.
     pub certificates: Vec<HostCertificate>,
     /// The directory for self-signed certificates.
     pub directory: PathBuf,

@@ -43,7 +43,7 @@ const WAVES: u32 = 50;
 const WAVES_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const RESERVE_FRACTION: f64 = 0.1;
-/// How often to check whether the sessions have left.
+/// How often to check whether the sessions have resumed elsewhere or ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The deadlines of a drain.
@@ -106,7 +106,7 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
     tracing::info!(asked = asked.len(), not_yet_back = left, "drain finished");
 }
 
-/// Ends the streams of the idlest sessions of `shard` that are due in this wave. Returns their number.
+/// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of remaining waves.
 pub(crate) fn disconnect_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
     let now_s = shared.clock.now_s();
     let mut sessions = live_sessions(shared);
@@ -135,7 +135,7 @@ pub(crate) async fn shutdown(shared: &Arc<Shared>) {
             live_sessions(shared).iter().for_each(|session| end_stream(session));
             let _ = timeout(POLL_INTERVAL, shared.connections.wait()).await;
         }
-        // Once a session is parked, a router holds all the state that it needs.
+        // Wait until every detached session is reported to its router, which then holds all the state needed for resumption.
         while !sessions(shared).iter().all(|session| session.is_detach_reported()) {
             sleep(POLL_INTERVAL).await;
         }

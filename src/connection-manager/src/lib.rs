@@ -12,7 +12,7 @@
 //! | [`web`] | the HTTP listener: WebSocket, BOSH, discovery, files, the chat page |
 //! | `bytestreams` | the SOCKS5 proxy for file transfers |
 //! | `acme`, `shared_state` | certificates from an ACME server; values and leases that all managers share |
-//! | [`reputation`] | per-address records, local to one manager or shared by all |
+//! | [`reputation`] | failed logins and bans per address, local to one manager or shared by all |
 //! | `uplink` | links to routers, and the sessions on them |
 //! | `sweeper`, `drain`, `leaderless` | idle peers, draining, and clients whose routers are unreachable |
 

@@ -139,7 +139,7 @@ mod tests {
         let address = listener.address().expect("it is bound");
         let (client, accepted) = tokio::join!(TcpStream::connect(address), listener.socket.accept());
         let (stream, _) = accepted.expect("a connection");
-        assert!(client.is_ok() && stream.nodelay().expect("told"));
-        assert_eq!(SockRef::from(&stream).tcp_user_timeout().expect("told"), Some(time_limit));
+        assert!(client.is_ok() && stream.nodelay().expect("the socket option is readable"));
+        assert_eq!(SockRef::from(&stream).tcp_user_timeout().expect("the socket option is readable"), Some(time_limit));
     }
 }

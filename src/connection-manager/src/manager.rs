@@ -24,7 +24,7 @@ use crate::tls::{Certificates, TlsError};
 use crate::uplink::Uplink;
 use crate::web::{Scheme, Web};
 
-/// Starts connection managers.
+/// The entry point of the crate: [`ConnectionManager::start`] starts a connection manager.
 #[derive(Debug)]
 pub struct ConnectionManager;
 
@@ -195,8 +195,9 @@ impl Handle {
         &self.addresses
     }
 
-    /// Returns the readiness check. The manager is ready if it is not draining and the shard leaders are known and linked. At first this
-    /// requires all shards. Later most are enough, because a leaderless shard is equally unavailable from every other manager.
+    /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At start-up it must
+    /// reach the leaders of all shards. Afterwards a majority is enough, because a leaderless shard is equally unavailable from every other
+    /// manager.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
         let (shared, leaving, acme) = (self.shared.clone(), self.draining.clone(), self.acme.clone());
         let was_complete = AtomicBool::new(false);

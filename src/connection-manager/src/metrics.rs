@@ -29,11 +29,11 @@ const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
 
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
-/// Series with labels that are resolved once, because every stanza uses them.
+/// The metric series that every stanza updates. Their labels are resolved once, at start-up.
 #[derive(Clone, Debug)]
 struct PerStanza {
     stanzas: Family<Labels<2>, Counter>,
-    /// In the order of [`STANZA_KINDS`].
+    /// Stanzas read from clients, indexed in the order of [`STANZA_KINDS`].
     read: [Counter; 3],
     written: [Counter; 3],
     delivery: Family<Labels<1>, Histogram>,
@@ -91,7 +91,7 @@ pub struct ByTransport {
 pub enum ResultLabel {
     /// The handshake or authentication succeeded.
     Success,
-    /// The peer is at fault.
+    /// The handshake or authentication failed because of the client, for example with a wrong password.
     Failure,
     /// The server could not decide in time.
     Unavailable,
@@ -121,11 +121,11 @@ pub enum LimitLabel {
     Handshake,
     /// The maximum wait for login admission.
     Logins,
-    /// Memory for new sessions.
+    /// The memory limit: a new connection or login was refused.
     Memory,
     /// Bytes or stanzas per second: reading was throttled.
     Rate,
-    /// Stanzas not yet accepted by a router: reading was stopped.
+    /// The limit on a session's stanzas that no router has accepted yet: reading from its socket was paused.
     Window,
     /// Bytes or stanzas waiting for a client that does not read: the stream was ended.
     Outgoing,
@@ -135,7 +135,7 @@ pub enum LimitLabel {
     Registrations,
     /// HTTP requests of one address per second.
     RequestRate,
-    /// An address's or an account's share of the buffers for BOSH requests, uploads or downloads.
+    /// An address's or account's quota of the buffers for BOSH requests, uploads or downloads.
     Share,
 }
 
@@ -174,7 +174,7 @@ pub struct Metrics {
     pub bytes_in: Counter,
     /// Bytes to clients, before encryption.
     pub bytes_out: Counter,
-    /// Limits hit.
+    /// How often each limit was hit.
     pub limits: Family<ByLimit, Counter>,
     /// Logins waiting for admission.
     pub logins_waiting: Gauge,
@@ -186,7 +186,7 @@ pub struct Metrics {
     pub unaccepted: Gauge,
     /// Bytes waiting to be written to clients.
     pub outgoing_bytes: Gauge,
-    /// Sessions that wait here for their client to resume them.
+    /// Detached sessions that this manager keeps for resumption.
     pub detached: Gauge,
     /// Resumptions refused without a router's decision.
     pub resumptions_refused: Family<ByReason, Counter>,
@@ -275,7 +275,7 @@ impl Metrics {
         Span::root(trace).end("login", (!is_ok).then_some(outcome), &attributes);
     }
 
-    /// Starts the usual series at zero, so that their first increase is visible.
+    /// Creates the common series with the value zero, so that Prometheus sees their first increase.
     fn create_series(&self) {
         use TransportLabel::{Bosh, DirectTls, Http, Starttls, WebSocket};
         self.web_requests.get_or_create_owned(&[("route", "upload"), ("status", "5xx")]);

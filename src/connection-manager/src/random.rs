@@ -5,14 +5,14 @@ pub(crate) fn number() -> u64 {
     u64::from_be_bytes(bytes())
 }
 
-/// Random bytes of the operating system's generator.
+/// Random bytes from the operating system's generator.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     fill(&mut bytes);
     bytes
 }
 
-/// Lower-case hexadecimal, for tokens.
+/// Encodes bytes as lower-case hexadecimal, for random tokens and ids.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -4,7 +4,7 @@ use vesta_xmpp::{Jid, MessageType, PresenceType};
 
 use super::*;
 
-/// A message with this id.
+/// Builds a chat message with this id.
 fn message(id: &str) -> Envelope {
     let mut message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(jid("romeo@montague.example"));
     message.id = Some(id.into());
@@ -50,7 +50,7 @@ impl Transcript {
         Self(StreamManagement::new(Some(policy)))
     }
 
-    /// A machine whose stream is managed and can be resumed by the id `one`.
+    /// Creates a state machine with stream management enabled and the resumption id `one`.
     fn managed(policy: config::Management) -> Self {
         let mut transcript = Self::new(policy);
         transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");

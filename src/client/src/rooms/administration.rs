@@ -9,7 +9,7 @@ use crate::commands::fill;
 use crate::{Client, Error};
 
 impl Client {
-    /// A handle to a room without joining it, for administration.
+    /// Returns a handle for administering a room, without joining the room.
     pub fn room(&self, room: &BareJid) -> Room {
         Room { client: self.clone(), jid: room.clone() }
     }
@@ -20,14 +20,14 @@ impl Room {
         self.client.fetch(Some(self.jid.clone().into()), query).await
     }
 
-    /// The configuration form.
+    /// Fetches the room's configuration form.
     ///
     /// # Errors
     /// As [`Client::get`].
     pub async fn configuration(&self) -> Result<Form, Error> {
         match owner::Query::parse(&self.fetch(&owner::Query::Configure(None).to_element()).await?)? {
             owner::Query::Configure(Some(form)) => Ok(form),
-            _ => Err(Error::Malformed("the room has sent no form".into())),
+            _ => Err(Error::Malformed("the room sent no configuration form".into())),
         }
     }
 
@@ -39,7 +39,7 @@ impl Room {
         self.configure(fill(&self.configuration().await?, options)?).await
     }
 
-    /// The accounts that have an affiliation.
+    /// Fetches the accounts that have this affiliation.
     ///
     /// # Errors
     /// As [`Client::get`].
@@ -47,7 +47,7 @@ impl Room {
         self.list(Item { affiliation: Some(affiliation), ..Item::default() }).await
     }
 
-    /// The occupants that have a role.
+    /// Fetches the occupants that have this role.
     ///
     /// # Errors
     /// As [`Client::get`].

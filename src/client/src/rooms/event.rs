@@ -74,9 +74,9 @@ pub enum MucEvent {
 pub enum LeaveReason {
     /// The occupant left, or their session ended.
     Left,
-    /// Removed by a moderator, with the reason if one was given.
+    /// A moderator kicked the occupant, with the reason if one was given.
     Kicked(Option<String>),
-    /// Banned, with the reason if one was given.
+    /// The occupant was banned, with the reason if one was given.
     Banned(Option<String>),
     /// The room is members-only, and the occupant is not a member.
     NotAMember,

@@ -54,7 +54,7 @@ pub enum RoomEvent {
     Subject {
         /// The nickname of the occupant who set it; `None` for the room itself.
         nick: Option<String>,
-        /// The text, empty where there is none.
+        /// The subject text, empty if the room has no subject.
         subject: String,
     },
     /// An occupant has joined, or their presence, role or affiliation has changed.
@@ -99,9 +99,9 @@ pub struct Occupant {
 pub enum Departure {
     /// The occupant left, or their session ended.
     Left,
-    /// Removed by a moderator, with the reason where there is one.
+    /// A moderator kicked the occupant, with the reason if one was given.
     Kicked(Option<String>),
-    /// Banned, with the reason where there is one.
+    /// The occupant was banned, with the reason if one was given.
     Banned(Option<String>),
     /// The room is members-only, and the occupant is not a member.
     NotAMember,
@@ -179,7 +179,7 @@ impl Room {
         self.client.send(message).await
     }
 
-    /// Invites somebody through the room, which adds its password.
+    /// Sends a mediated invitation (XEP-0045 §7.8.2). The room adds its password to the invitation.
     ///
     /// # Errors
     /// As [`Client::send`].

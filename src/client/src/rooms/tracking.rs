@@ -46,7 +46,7 @@ enum State {
 
 /// A received groupchat message.
 pub(super) struct RoomMessage {
-    /// Its id in the room's archive.
+    /// The message's id in the room's archive.
     pub(super) id: Option<String>,
     event: RoomEvent,
 }
@@ -378,7 +378,7 @@ mod tests {
         assert_eq!(event_for(available_presence("crone", "")), None, "the room is no longer tracked");
     }
 
-    /// §11.1: a service sends both statuses, for clients that know only the kick status.
+    /// XEP-0045 §11.1: a service sends the kick status along with the unreachable status, for older clients.
     #[test]
     fn unreachable_status_takes_precedence_over_kicked() {
         let user = User { statuses: vec![Status::Kicked, Status::Unreachable], ..User::default() };

@@ -88,7 +88,7 @@ impl Session<'_> {
     /// (threat T23).
     fn on_roster_push(&mut self, push: &Envelope) -> Result<(), Error> {
         if push.from.as_ref().is_some_and(|from| from.as_str() != self.own_jid.bare_str()) {
-            tracing::debug!(from = ?push.from, "a forged roster push");
+            tracing::debug!(from = ?push.from, "ignoring a forged roster push");
             return Ok(());
         }
         let roster = push.payload_element().ok().flatten().and_then(|query| Roster::parse(&query).ok());

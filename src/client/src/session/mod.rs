@@ -43,14 +43,14 @@ pub(crate) struct Session<'a> {
     writer: Writer,
     tls: Option<TlsInfo>,
     liveness: Liveness,
-    /// Whether the server has ended the stream, other than by closing the connection.
+    /// Whether the server has sent its closing stream tag, rather than only closing the connection.
     has_server_ended: bool,
 }
 
 /// Detects that the server has stopped responding.
 #[derive(Default)]
 struct Liveness {
-    /// Whether anything arrived since the last tick.
+    /// Whether the server has sent anything since the last keepalive tick.
     has_received: bool,
     /// Whether a ping is unanswered.
     is_ping_pending: bool,
@@ -154,7 +154,7 @@ impl<'a> Session<'a> {
         Ok(true)
     }
 
-    /// Whether the queues have capacity for more incoming stanzas (guarantee P7).
+    /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
         let (events, items) = (self.connection.undelivered.len(), self.connection.registry.max_unread());
         (events < EVENTS_MAX && items < QUEUED_MAX)

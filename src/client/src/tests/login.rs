@@ -12,7 +12,7 @@ use super::server::{Identity, LoginServer, config};
 use crate::config::{Security, Trust};
 use crate::{Backoff, Client, Config, Error, Established, Event, Stream};
 
-/// Logs in over a pipe against a server with this certificate.
+/// Logs in to `server` over an in-memory pipe.
 async fn log_in(server: LoginServer, config: Config, direct: bool) -> Result<(Stream, Established), Error> {
     let (client_end, server_end) = duplex(64 * 1024);
     let mut tasks = JoinSet::new();
@@ -146,7 +146,7 @@ async fn delay_proceed(client: tokio::io::DuplexStream, server: tokio::io::Duple
         }
         Ok::<_, std::io::Error>(())
     };
-    // Ends when either side does.
+    // The proxy runs until both directions have ended. Their errors do not matter to the test.
     let _ = tokio::join!(client_to_server, server_to_client);
 }
 

@@ -105,7 +105,7 @@ async fn session_resumes_at_another_endpoint() {
     let second = endpoints.close_first();
     drop(server);
     assert_eq!(next_event(&mut events).await, "disconnected");
-    assert!(client.jid().is_some(), "the session lives");
+    assert!(client.jid().is_some(), "the session is still resumable");
     // A stanza sent while disconnected is queued.
     chat(&client, "c").await;
 

@@ -28,7 +28,7 @@ async fn wait_until_handled(server: &mut ScriptedServer) {
     assert_eq!(
         server.read_empty_element().await,
         "<iq type='result' id='settle'/>",
-        "something else was answered before"
+        "the client sent something else before the ping's response"
     );
 }
 

@@ -24,7 +24,7 @@ async fn messages_and_presence_are_parsed() {
     let Some(ClientEvent::Message(message)) = events.recv().await else { panic!("expected a message") };
     assert_eq!((message.body.as_deref(), message.delayed_at), (Some("Hi"), DateTime::parse("2002-09-10T23:08:25Z")));
 
-    // A bot that gets its own kind of answer must not answer it.
+    // An automatic reply is reported as a separate event, so that a bot does not answer it.
     client.send(message.answer("Hi")).await.expect("connected");
     let answer = server.read_until("</message>").await;
     server.send(&answer.replacen("<message", "<message from='bot@b/c'", 1)).await;

@@ -1,4 +1,4 @@
-//! SOCKS5 and HTTP proxies.
+//! Connects to the server through a SOCKS5 or HTTP proxy.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl Proxy {
     pub(super) async fn connect(&self, host: &str, port: u16) -> Result<TcpStream, String> {
         // Validate the host, because a peer can choose it and it becomes part of the HTTP CONNECT line.
         if !host.bytes().all(|it| it.is_ascii_alphanumeric() || b".-_:".contains(&it)) {
-            return Err("this is not a host name".into());
+            return Err("the host name is invalid".into());
         }
         let failed = |error: &dyn std::fmt::Display| format!("the proxy {}:{}: {error}", self.host, self.port);
         let mut socket = TcpStream::connect((self.host.as_str(), self.port)).await.map_err(|error| failed(&error))?;

@@ -36,7 +36,7 @@ impl Config {
         self
     }
 
-    /// Connects at the URLs in `https://DOMAIN/.well-known/host-meta` (XEP-0156), WebSocket first.
+    /// Connects to the URLs listed in `https://DOMAIN/.well-known/host-meta` (XEP-0156), trying WebSocket first.
     #[must_use]
     pub fn with_web_discovery(mut self) -> Self {
         self.known.transport.web = Some(UrlSource::Discover);

@@ -22,7 +22,7 @@ const READS_PER_POLL: usize = 16;
 
 /// The task of a session's connection, as an explicit future. An `async fn` would store the connection twice (once as its argument) and
 /// would reserve space for the closing state for its whole lifetime.
-#[allow(clippy::large_enum_variant, reason = "the large one is what nearly all of them are")]
+#[allow(clippy::large_enum_variant, reason = "nearly all tasks are in the large variant")]
 pub(super) enum SessionTask {
     Established(Established),
     Closing(Pin<Box<dyn Future<Output = ()> + Send>>),

@@ -50,7 +50,7 @@ pub(crate) fn poll_read<R>(
 pub(super) enum StreamEnd {
     /// The client sent its end tag.
     Closed,
-    /// The socket was closed or failed.
+    /// The socket was closed or failed without an end tag.
     Lost,
     /// The server ends the stream.
     Failed(CloseCause),
@@ -70,7 +70,8 @@ pub(super) struct Input {
     stanza_bucket: Bucket,
     /// Set only while the client is throttled for exceeding its rate limit.
     pause: Option<Pin<Box<Sleep>>>,
-    /// Bytes received after the stanza that filled the window, or after the negotiation. Usually empty.
+    /// Unprocessed bytes: those read after the session's window of unaccepted stanzas filled up, or after the negotiation's last element.
+    /// Usually empty.
     leftover: Vec<u8>,
 }
 

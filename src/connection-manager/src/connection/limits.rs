@@ -136,7 +136,7 @@ impl Admission {
     }
 }
 
-/// One connection's share of the process's connection limit, released on drop.
+/// One slot of the process's connection limit, released on drop.
 pub(crate) struct Reservation(Arc<Admission>);
 
 impl Drop for Reservation {
@@ -194,7 +194,7 @@ struct BeforeLogin {
 }
 
 impl AdmittedConnection {
-    /// The key of this connection's quota in a pool, as in [`Admission::share_key`].
+    /// The key of this connection's quota in a pool, as in [`Admission::quota_key`].
     pub(crate) fn share_key(&self) -> Option<IpAddr> {
         (!self.is_exempt).then_some(self.network)
     }
@@ -204,14 +204,15 @@ impl AdmittedConnection {
         self.before_login.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
 
-    /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the address of a peer's queue.
+    /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the JID of the outgoing queue
+    /// for a server or component.
     pub(crate) fn mark_logged_in(&mut self, account: &BareJid) {
         if let Some(before) = self.before_login.take() {
             before.account.get_or_init(|| account.clone());
         }
     }
 
-    /// Counts the connection under another transport from now on.
+    /// Moves the connection to another transport label in the metrics, after an upgrade to WebSocket.
     pub(crate) fn upgraded_to(mut self, transport: TransportLabel) -> Self {
         let metrics = &self.admission.metrics;
         metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
@@ -303,8 +304,8 @@ mod tests {
     fn per_address_connection_limit_is_enforced_and_closing_frees_a_slot() {
         let admission = admission(|limits| limits.connections_per_address = 2);
         let now = Instant::now();
-        let first = admit(&admission, CLIENT_IP, now).expect("room for one");
-        let _second = admit(&admission, CLIENT_IP, now).expect("room for two");
+        let first = admit(&admission, CLIENT_IP, now).expect("the first connection is admitted");
+        let _second = admit(&admission, CLIENT_IP, now).expect("the second connection is admitted");
         assert!(admit(&admission, CLIENT_IP, now).is_none());
         drop(first);
         assert!(admit(&admission, CLIENT_IP, now).is_some());
@@ -314,7 +315,7 @@ mod tests {
     fn total_connection_limit_applies_across_addresses() {
         let admission = admission(|limits| limits.connections_max = 1);
         let now = Instant::now();
-        let _one = admit(&admission, CLIENT_IP, now).expect("room");
+        let _one = admit(&admission, CLIENT_IP, now).expect("the connection is admitted");
         assert!(admit(&admission, "192.0.2.8".parse().expect("an address"), now).is_none());
     }
 
@@ -333,7 +334,7 @@ mod tests {
     async fn t11_addresses_in_one_ipv6_prefix_share_a_login_failure_count() {
         let admission = admission(|_| ());
         let now = Instant::now();
-        let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("room");
+        let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("the connection is admitted");
         let juliet = BareJid::parse("juliet@capulet.example").expect("a JID");
         let (phone, laptop, source) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
         for _ in 0..4 {
@@ -348,7 +349,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn t11_repeated_login_failures_ban_the_address_temporarily() {
         let admission = admission(|limits| (limits.failures_max, limits.ban_duration) = (5, Duration::from_secs(60)));
-        let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("room");
+        let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("the connection is admitted");
         for number in 0..5 {
             assert!(admit(&admission, CLIENT_IP, Instant::now()).is_some());
             guesser
@@ -364,7 +365,7 @@ mod tests {
     fn registrations_are_limited_except_from_loopback() {
         let now = Instant::now();
         let allowed = |admission: &Arc<Admission>, address: &str| {
-            let admitted = admit(admission, address.parse().expect("an address"), now).expect("room");
+            let admitted = admit(admission, address.parse().expect("an address"), now).expect("the connection is admitted");
             (0..20).filter(|_| admitted.begin_registration(now)).count()
         };
         let default = admission(|_| ());

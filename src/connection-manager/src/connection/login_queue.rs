@@ -137,13 +137,13 @@ impl LoginQueue {
         Ok(())
     }
 
-    /// Runs the future once a slot is free.
+    /// Runs `work` once a login slot is free.
     pub(crate) async fn run<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Overloaded> {
         self.run_with_permit(step, || Some(()), work).await
     }
 
-    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its share
-    /// of the slots, and the work keeps its slot only for [`SLOT_TIME_OVER_SHARE`].
+    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its quota
+    /// of slots, and the work keeps its slot only for [`OVER_QUOTA_SLOT_TIME`].
     pub(crate) async fn run_with_permit<T, P>(
         &self,
         step: Step,
@@ -320,7 +320,7 @@ mod tests {
         let _slot = take_only_slot(&login_queue).await;
         let start = Instant::now();
         assert_eq!(login_queue.run(Step::Bind, async {}).await, Err(Overloaded));
-        assert_eq!(start.elapsed(), Duration::from_secs(3), "by a paused clock");
+        assert_eq!(start.elapsed(), Duration::from_secs(3), "measured on the paused clock");
     }
 
     /// Each step takes half a second, so twenty fit into ten seconds.
@@ -338,7 +338,7 @@ mod tests {
         tokio::time::sleep(5 * SLOT_TIME_MIN).await;
         let now = Instant::now();
         assert_eq!(login_queue.admit(Step::Handshake).await, Err(Overloaded));
-        assert_eq!(now.elapsed(), Duration::ZERO, "by a paused clock");
+        assert_eq!(now.elapsed(), Duration::ZERO, "measured on the paused clock");
         let served = tasks.join_all().await.into_iter().filter(|is_served| *is_served).count();
         assert!((20..=21).contains(&served), "{served} of 200 were served");
         assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()), "the queue is empty");
@@ -381,7 +381,7 @@ mod tests {
         tokio::time::advance(Duration::from_micros(100)).await;
         let start = Instant::now();
         assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()));
-        assert_eq!(start.elapsed(), Duration::ZERO, "by a paused clock");
+        assert_eq!(start.elapsed(), Duration::ZERO, "measured on the paused clock");
     }
 
     #[tokio::test(start_paused = true)]
@@ -392,7 +392,7 @@ mod tests {
         for _ in 0..3 {
             assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()));
         }
-        assert_eq!(start.elapsed(), Duration::from_secs(1), "by a paused clock");
+        assert_eq!(start.elapsed(), Duration::from_secs(1), "measured on the paused clock");
     }
 
     #[tokio::test(start_paused = true)]

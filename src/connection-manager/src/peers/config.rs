@@ -23,7 +23,7 @@ pub enum ListenerKind {
     ComponentTls,
 }
 
-/// Tells local domains from remote ones, and supplies the federation policy for each.
+/// Distinguishes local domains from remote ones, and supplies the federation policy for each.
 pub trait DomainPolicy: std::fmt::Debug + Send + Sync {
     /// Whether `domain` is a virtual host, a service or a component of this server.
     fn is_local(&self, domain: &str) -> bool;

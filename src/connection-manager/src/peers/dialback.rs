@@ -1,4 +1,4 @@
-//! Server dialback (XEP-0220). An answer counts only on the connection that this side has opened to ask for it (T54).
+//! Server dialback (XEP-0220). A response is accepted only on the connection that this server opened for the request (T54).
 
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, Secret, escape_into};
@@ -45,7 +45,7 @@ async fn request_verdict(
     }
 }
 
-/// Proves this side's domain on an outgoing stream.
+/// Authenticates the local domain by dialback on an outgoing stream.
 pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str, key: &str) -> Result<(), CloseCause> {
     match request_verdict(xml, "result", (local, remote), None, key).await? {
         true => Ok(()),
@@ -81,7 +81,7 @@ impl Request {
             _ => {
                 return Err(CloseCause::refused(
                     StreamCondition::UnsupportedStanzaType,
-                    "a dialback answer came without a request",
+                    "received an unsolicited dialback response",
                 ));
             }
         };
@@ -106,7 +106,7 @@ impl Request {
         self.verified_id.is_none()
     }
 
-    /// Returns the request and whether its key is valid. `stream_id` and `share_key` identify the requesting stream and its address.
+    /// Returns the request and whether its key is valid. `stream_id` and `quota_key` identify the requesting stream and its address.
     pub(super) async fn check(
         self,
         env: PeerContext,

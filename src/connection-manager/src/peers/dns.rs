@@ -104,7 +104,7 @@ impl Resolver {
             return if needs_fallback {
                 Ok(fallback)
             } else {
-                Err(CloseCause::NoServer(format!("{domain} says in DNS that it does not federate")))
+                Err(CloseCause::NoServer(format!("the SRV records of {domain} say that it does not federate")))
             };
         }
         // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to its weight.

@@ -68,7 +68,7 @@ impl Peers {
         }
     }
 
-    /// Closes all peer streams gracefully. Other connection managers take over their queues.
+    /// Closes all peer streams gracefully. Other connection managers take over sending the stanzas queued for those peers.
     pub(crate) async fn stop(&self) {
         if self.config.load().is_some() {
             // Wait, so that the unavailable presence of the sessions that have just ended is still sent.
@@ -147,7 +147,7 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
     });
 }
 
-/// Opens the streams that routers ask for.
+/// Opens outgoing streams to other servers when a router requests them.
 pub(crate) async fn serve_dials(shared: Arc<Shared>) {
     let mut requests = shared.uplink.dial_requests();
     while let Some(queue) = requests.recv().await {

@@ -1,4 +1,4 @@
-//! Opens a stream to another server. Each step is recorded for `vesta ctl federation test`.
+//! Opens a stream to another server. Each negotiation step is recorded, so that `vesta ctl federation test` can show it.
 
 use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;

@@ -1,4 +1,5 @@
-//! The outbound direction of a stream: writes the queue's batches, and tracks which of them the peer has acknowledged.
+//! The outbound direction of a peer stream: writes batches of stanzas from the peer's queue at the router, and tracks which batches the
+//! peer has acknowledged.
 
 use std::collections::VecDeque;
 use std::io::Write;
@@ -52,7 +53,8 @@ impl Sender {
         self.poll.received = reply.batch;
         let (mut too_large, is_empty) = (Vec::new(), reply.stanzas.is_empty());
         for queued in reply.stanzas {
-            // One instance of a component may get older messages when another one is lost.
+            // Skip messages that were already written. Components are exempt: one instance takes over the older messages of an instance
+            // that disconnects.
             if !negotiated.is_component() && (1..=self.position).contains(&queued.position) {
                 continue;
             }

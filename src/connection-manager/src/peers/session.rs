@@ -1,5 +1,5 @@
-//! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a loss, the queue
-//! sends the unacknowledged stanzas on a new stream.
+//! An established stream with a server or a component. Acknowledgements follow XEP-0198, without resumption: after a lost connection, the
+//! peer's queue at the router resends the unacknowledged stanzas on a new stream.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub(super) struct Negotiated {
     pub(super) is_incoming: bool,
     /// The domains that the peer may send from.
     pub(super) senders: Vec<String>,
-    /// Whether the stream sends the queue's stanzas to the peer.
+    /// Whether this stream carries the stanzas from the router's outgoing queue to the peer.
     pub(super) is_sending: bool,
     /// Whether the stream will start sending once it is known whether the peer enables stream management.
     pub(super) will_send: bool,
@@ -252,7 +252,7 @@ impl Session {
             }
             return Ok(());
         }
-        // Confirm a component's handshake only now that it holds a lease, so that stanzas can reach it.
+        // Confirm a component's handshake only now that its stream holds a lease on the outgoing queue, so that stanzas can reach it.
         if let Some(greeting) = self.negotiated.greeting.take() {
             self.xml.write("<handshake/>");
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
@@ -262,7 +262,7 @@ impl Session {
         }
         for stanza in self.sender.write(reply, &self.negotiated, self.is_managed, &mut self.xml.output) {
             let error =
-                StanzaError::new(Condition::PolicyViolation).with_text("That server refuses a stanza of this size.");
+                StanzaError::new(Condition::PolicyViolation).with_text("The stanza exceeds the remote server's size limit.");
             stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
         }
         Ok(())
@@ -351,7 +351,7 @@ impl Session {
         }
         if self.negotiated.senders.is_empty() {
             let queue = queue_address(&request.local, &request.remote)?;
-            // The certificate that allows sending was checked for the header's domains.
+            // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
             self.negotiated.will_send &= queue == self.negotiated.queue;
             (self.negotiated.queue, self.negotiated.authentication) =
                 (queue, if request.is_certified { "certificate" } else { "dialback" }.into());
@@ -430,7 +430,7 @@ impl Session {
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.negotiated)) {
             let Some(accepted) = batch.await else {
-                return tracing::warn!(queue = %self.negotiated.queue, "no router has taken a peer's last stanzas; they may be lost");
+                return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");
             };
             self.receiver.accepted = accepted;
         }

@@ -25,7 +25,7 @@ pub(super) enum CloseCause {
     Closed,
     /// The peer has sent this error.
     PeerError(StreamError),
-    /// This side sends this error.
+    /// This server closes the stream with this error.
     Refused(StreamError),
     /// The connection failed or was lost, for this reason.
     Lost(String),
@@ -212,15 +212,15 @@ impl XmlStream {
         }
     }
 
-    /// The next element of a negotiation.
+    /// Reads the next negotiation element. A stanza is refused, because the stream is not authenticated yet.
     pub(super) async fn read_element(&mut self) -> Result<Element, CloseCause> {
         match self.read_item().await? {
             Item::Element(element) => Ok(element),
-            _ => Err(CloseCause::refused(StreamCondition::NotAuthorized, "a stanza came before authentication")),
+            _ => Err(CloseCause::refused(StreamCondition::NotAuthorized, "received a stanza before authentication")),
         }
     }
 
-    /// Writes this side's error, if that is the cause, and the end tag.
+    /// Writes the end tag, preceded by the stream error if `cause` is [`CloseCause::Refused`].
     pub(super) fn write_end(&mut self, cause: &CloseCause) {
         if !self.has_header {
             self.write_header(ns::SERVER, &[]);

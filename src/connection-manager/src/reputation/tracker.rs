@@ -33,13 +33,13 @@ pub(crate) struct ReputationTracker {
     shared: Option<Arc<dyn ReputationStore>>,
     /// Whether the shared store is available. `None` before the first exchange.
     is_shared_available: Mutex<Option<bool>>,
-    /// Connections at other managers.
+    /// The number of connections per address at the other connection managers.
     remote_connections: Mutex<HashMap<IpAddr, u32>>,
     metrics: Metrics,
 }
 
 impl ReputationTracker {
-    /// Uses the `shared` store, if there is one.
+    /// Creates a tracker that prefers the `shared` store, if there is one.
     pub(crate) fn new(shared: Option<Arc<dyn ReputationStore>>, metrics: Metrics) -> Self {
         Self {
             local: LocalReputation::default(),
@@ -229,12 +229,12 @@ mod tests {
     async fn failures_are_counted_locally_until_the_shared_store_recovers() {
         let (shared, one, two) = two_managers().await;
         one.record_failure(ADDRESS, &juliet()).await;
-        assert_eq!(two.record_failure(ADDRESS, &juliet()).await.per_account, 2, "together");
+        assert_eq!(two.record_failure(ADDRESS, &juliet()).await.per_account, 2, "both managers' failures are counted");
 
         shared.is_stalled.store(true, Ordering::Relaxed);
         let start = Instant::now();
         assert_eq!(two.failures(ADDRESS, &juliet()).await.per_account, 1, "only the local count");
-        assert_eq!(start.elapsed(), LOOKUP_TIMEOUT, "by a paused clock");
+        assert_eq!(start.elapsed(), LOOKUP_TIMEOUT, "measured on the paused clock");
         two.exchange(shared.as_ref(), Vec::new()).await;
         assert_eq!(two.metrics.limits_shared.get(), 0);
         let start = Instant::now();
@@ -255,12 +255,12 @@ mod tests {
 
         shared.is_stalled.store(true, Ordering::Relaxed);
         two.exchange(shared.as_ref(), Vec::new()).await;
-        shared.memory.lift_ban(ADDRESS).await.expect("it is always there");
+        shared.memory.lift_ban(ADDRESS).await.expect("the local store never fails");
         shared.is_stalled.store(false, Ordering::Relaxed);
         two.exchange(shared.as_ref(), Vec::new()).await;
         one.exchange(shared.as_ref(), Vec::new()).await;
         assert!(one.is_banned(ADDRESS, Instant::now()));
-        assert!(!one.is_banned(ADDRESS, Instant::now() + HOUR), "it ends");
+        assert!(!one.is_banned(ADDRESS, Instant::now() + HOUR), "the ban expires");
     }
 
     #[tokio::test(start_paused = true)]
@@ -268,7 +268,7 @@ mod tests {
         let (shared, one, two) = two_managers().await;
         one.ban(ADDRESS, HOUR).await;
         two.exchange(shared.as_ref(), Vec::new()).await;
-        shared.lift_ban(ADDRESS).await.expect("it answers");
+        shared.lift_ban(ADDRESS).await.expect("the store is not stalled");
         one.exchange(shared.as_ref(), Vec::new()).await;
         two.exchange(shared.as_ref(), Vec::new()).await;
         assert!(!one.is_banned(ADDRESS, Instant::now()) && !two.is_banned(ADDRESS, Instant::now()));

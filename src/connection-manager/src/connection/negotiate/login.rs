@@ -86,7 +86,7 @@ impl Negotiation {
         }
         let verdict = match self.admit_login(Step::Authenticate).await {
             Ok(()) => {
-                // The request of the older protocol cannot add verifiers after a PLAIN login.
+                // The older `Ask` frame cannot add missing verifiers after a PLAIN login, so use it only if no account lacks any.
                 let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
                 self.shared.login_queue.run(Step::Authenticate, verdict).await
@@ -94,7 +94,7 @@ impl Negotiation {
             Err(overloaded) => Err(overloaded),
         };
         let (verdict, generation) = verdict.unwrap_or((Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
-        // An upgrade does not authenticate, so keep the generation of the original login.
+        // A SASL upgrade task does not authenticate, so keep the credential generation of the original login.
         if !is_upgrade {
             self.login.generation = generation;
         }

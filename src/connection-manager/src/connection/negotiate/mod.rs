@@ -47,7 +47,7 @@ const TOTAL_TIMEOUT_FACTOR: u32 = 4;
 pub(super) struct Negotiation {
     shared: Arc<Shared>,
     admitted: AdmittedConnection,
-    /// `None` during a handshake.
+    /// The client's socket. `None` while a TLS handshake owns it.
     transport: Option<Transport>,
     scanner: Scanner,
     machine: Receiving,
@@ -85,7 +85,7 @@ enum Aborted {
     Lost,
     /// The output buffer already holds the final bytes to send.
     OutputReady,
-    /// The driver detected an error. The state machine decides how to report it.
+    /// The I/O code detected an error. The negotiation state machine decides how to report it.
     Failed(StreamError),
 }
 
@@ -274,7 +274,7 @@ impl Negotiation {
                     Action::Send(bytes) => self.output.extend_from_slice(&bytes),
                     Action::StartTls => next = Some(Input::Event(Event::TlsEstablished(self.start_tls().await?))),
                     Action::Restart => self.restart(),
-                    // `step` yields `Output::Verify` instead.
+                    // Unreachable: `Receiving::step` yields `Output::Verify` instead of `Action::Ask`.
                     Action::Ask(_) => return Err(Aborted::Failed(StreamCondition::InternalServerError.into())),
                     Action::Bind { account, resource } => {
                         next = Some(Input::Event(Event::Bound(self.bind(account, resource, Vec::new()).await?)))
@@ -473,7 +473,7 @@ async fn with_handshake_timeout<T>(shared: &Shared, part: impl Future<Output = i
     }
 }
 
-/// The account named in a registration request. That account's shard creates it.
+/// The account that a registration request names. The request goes to that account's shard.
 fn named_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
     let payload = stanza.payload_element().ok()??;
     let username = Register::parse(&payload).ok()?.username.filter(|username| !username.is_empty())?;

@@ -122,7 +122,7 @@ impl Codec {
         let mask = header.mask.filter(|_| is_valid && !(header.rsv1 || header.rsv2 || header.rsv3));
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);
         if matches!(header.opcode, OpCode::Data(_)) && length > self.message_limit.saturating_sub(buffered) as u64 {
-            let text = format!("a message may have at most {} bytes", self.message_limit);
+            let text = format!("the message is larger than {} bytes", self.message_limit);
             return Err(violation(CloseCode::Size, StreamCondition::PolicyViolation, &text));
         }
         mask.ok_or_else(protocol_error)
@@ -132,7 +132,7 @@ impl Codec {
         framing::read_message(message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
     }
 
-    /// Frames the complete parts at the start of `bytes`, and returns their length.
+    /// Encodes the complete XML stream parts at the start of `bytes` as frames, and returns the number of bytes consumed.
     pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
         let (mut rest, mut document) = (bytes, Vec::new());
         self.encoded.reserve(bytes.len() + bytes.len() / 4 + 32);

@@ -85,7 +85,7 @@ impl AsyncRead for WebSocket {
 }
 
 impl AsyncWrite for WebSocket {
-    /// `bytes` must begin with a complete part of the stream.
+    /// `bytes` must begin with a complete part of the XML stream: its start tag, an element, whitespace or its end tag.
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.poll_send(cx))?;
         Poll::Ready(Ok(self.codec.encode(bytes)))
