@@ -81,7 +81,7 @@ fn drain_accepts_new_clients_while_load_balancers_catch_up() {
     });
 }
 
-/// This manager reaches no router, but other managers might.
+/// The manager disconnects its clients when it reaches no router, because other managers may still reach one.
 #[test]
 fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
     run(async {

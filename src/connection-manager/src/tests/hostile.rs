@@ -231,7 +231,7 @@ fn t8_stalled_handshake_does_not_block_other_logins() {
             stalled.push(plaintext.into_inner());
         }
         Client::direct_tls(&world, HOSTS[0]).await.open(HOSTS[0]).await;
-        assert_eq!(limit_hits(&world, LimitLabel::Handshake), 0, "they are still there");
+        assert_eq!(limit_hits(&world, LimitLabel::Handshake), 0, "the stalled handshakes have not timed out yet");
     });
 }
 
@@ -406,7 +406,7 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
         let send = async move {
             let requests = "<r xmlns='urn:xmpp:sm:3'/>".repeat(REQUESTS);
             let output = format!("<enable xmlns='urn:xmpp:sm:3'/>{requests}</stream:stream>");
-            writer.write_all(output.as_bytes()).await.expect("read in the end");
+            writer.write_all(output.as_bytes()).await.expect("the manager eventually reads all requests");
             writer
         };
         let mut peak = 0;

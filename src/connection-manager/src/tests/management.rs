@@ -13,7 +13,7 @@ fn ack_xml(handled: u32) -> String {
     format!("<a xmlns='urn:xmpp:sm:3' h='{handled}'/>")
 }
 
-/// Returns Juliet's stream with stream management enabled.
+/// Logs Juliet in and enables stream management on her stream.
 async fn client_with_acks(world: &World, router: &mut Router) -> Client {
     let mut juliet = world.juliet(router).await;
     juliet.send(ENABLE).await;

@@ -76,7 +76,7 @@ impl World {
         self.manager.addresses().direct_tls[0]
     }
 
-    /// Juliet's stream, bound as session 7 with resource `balcony`.
+    /// Logs Juliet in and returns her client, bound as session 7 with the resource `balcony`.
     async fn juliet(&self, router: &mut Router) -> Client {
         self.bound_client(router, 7, "balcony").await
     }

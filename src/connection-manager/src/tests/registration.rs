@@ -14,7 +14,7 @@ fn registration_iq(name: &str) -> String {
     )
 }
 
-/// Answers one registration. The name `taken` exists already.
+/// Answers one registration request as the router. The username `taken` is refused with `conflict`.
 async fn answer_registration(router: &mut Router) {
     let ToRouter::Register { request, account, stanza } = router.next().await else { panic!("no registration") };
     let answer = match account.local() {

@@ -81,9 +81,9 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
             panic!("expected a Resumable event")
         };
         assert_eq!((resumable.seconds, resumable.sent_before), (300, Sequence(1)));
-        router.deliver(7, 1, 2, chat("behind")).await;
+        router.deliver(7, 1, 2, chat("after")).await;
         router.accept(7, 1).await;
-        let output = juliet.expect("behind</body></message>").await;
+        let output = juliet.expect("after</body></message>").await;
         assert!(output.starts_with("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='"), "{output}");
     });
 }
@@ -163,7 +163,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             let mut stanza = Envelope::clone(&chat(body));
-            // The second is older than the first.
+            // Stored ids decrease, so that the messages arrive out of id order.
             stanza.set_stored_id(100 - sequence);
             router.deliver(7, 1, sequence, Arc::new(stanza)).await;
             juliet.expect(&format!("{body}</body></message>")).await;
@@ -174,7 +174,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         expect_detached(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let ToRouter::Announce { received, delivered, accepted, received_messages, .. } = router.next().await else {
-            panic!("not announced")
+            panic!("expected an Announce frame")
         };
         assert_eq!((received, delivered, accepted), (Sequence(3), Sequence(1), Sequence(1)));
         assert_eq!(received_messages, ReceivedMessages::new(0, [97, 98, 99]));
@@ -219,7 +219,7 @@ fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
         let world = World::start();
         let mut router = world.router().await;
         let mut juliet = reconnect(&world, &mut router).await;
-        juliet.send(&resume_xml("no id of ours", 0)).await;
+        juliet.send(&resume_xml("malformed id", 0)).await;
         let not_found = "><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
         juliet.expect(&format!("<failed xmlns='urn:xmpp:sm:3'{not_found}")).await;
         juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
@@ -259,13 +259,13 @@ fn pending_resume_is_abandoned_when_the_client_disconnects() {
         expect_detached(&mut router).await;
         let mut aborted = reconnect(&world, &mut router).await;
         aborted.send(&resume_xml(&id, 0)).await;
-        let ToRouter::Resume { request, .. } = router.next().await else { panic!("not asked") };
+        let ToRouter::Resume { request, .. } = router.next().await else { panic!("expected a Resume request") };
         drop(aborted);
         let mut retrying = reconnect(&world, &mut router).await;
         // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
         retrying.send(&resume_xml(&id, 1)).await;
-        let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("asked for the first") };
+        let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("expected the second client's Resume request") };
         grant_resume(&router, request, 1, 0).await;
         retrying.expect(&resumed_xml(&id, 0)).await;
     });

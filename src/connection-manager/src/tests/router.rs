@@ -28,8 +28,8 @@ type LinkQueue = (mpsc::UnboundedSender<RouterLink>, Option<mpsc::UnboundedRecei
 impl Dialer {
     /// Waits for the manager to dial `address`.
     pub(super) async fn accept(&self, address: &str) -> Router {
-        let mut ends = self.with_queue(address, |ends| ends.1.take()).expect("one accepts at a time");
-        let link = ends.recv().await.expect("the dialler lives");
+        let mut ends = self.with_queue(address, |ends| ends.1.take()).expect("only one task accepts links at a time");
+        let link = ends.recv().await.expect("the dialer is still running");
         self.with_queue(address, |entry| entry.1 = Some(ends));
         Router { link, term: Term(1) }
     }
@@ -101,14 +101,14 @@ impl Router {
     /// Returns the next frame, after answering any pings.
     pub(super) async fn next(&mut self) -> ToRouter {
         loop {
-            match self.link.receiver.recv().await.expect("the manager lives") {
+            match self.link.receiver.recv().await.expect("the manager is still running") {
                 ToRouter::Ping => self.send(ToManager::Pong).await,
                 frame => return frame,
             }
         }
     }
 
-    /// Accepts one password.
+    /// Expects one password check from the manager, and accepts it.
     pub(super) async fn authenticate(&mut self) {
         let ToRouter::Ask { request, question: Question::Password { password, .. }, .. } = self.next().await else {
             panic!("no password")

@@ -128,7 +128,8 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
     });
 }
 
-/// Clients without XEP-0198 are reported too. Otherwise, retransmitted room messages would be wrongly treated as received.
+/// The manager also reports the messages received by clients without XEP-0198. Otherwise, retransmitted room messages would be wrongly
+/// treated as received.
 #[test]
 fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
@@ -141,7 +142,7 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         let dedup_key = DedupKey { sender: 3, sequence: 4, origin: 0 };
         router.deliver(7, 1, 1, Arc::new(room_message.clone())).await;
         router
-            .deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("in no log")) }))
+            .deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("not stored")) }))
             .await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
@@ -196,7 +197,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
         router.deliver(7, 4, 2, chat("of term 4 again")).await;
         let all = juliet.expect("of term 4 again").await;
         assert!(!all.contains("of term 3") && !all.contains("of epoch 9"), "{all}");
-        // The manager reports the first of the two as refused, so that the next leader gets it.
+        // The manager reports the frame from the older term as refused, so that the next leader delivers its stanza.
         assert_eq!(read_receipts(&mut router, 9).await, (9, vec![8]));
     });
 }
@@ -578,7 +579,7 @@ fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, false));
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let ToRouter::Announce { .. } = router.next().await else { panic!("not announced") };
+        let ToRouter::Announce { .. } = router.next().await else { panic!("expected an Announce frame") };
         answer_announcement(&router, continues(2, 0)).await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, true));
         juliet.send("<active xmlns='urn:xmpp:csi:0'/>").await;

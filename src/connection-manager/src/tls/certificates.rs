@@ -84,8 +84,8 @@ impl Entry {
 }
 
 impl Certificates {
-    /// Reads all certificates, and makes those that are missing. The first host, which must exist, serves clients that name none or
-    /// an unknown one.
+    /// Loads all certificates, and generates self-signed ones for hosts that have none. `hosts` must not be empty. The first host's
+    /// certificate is the default for clients that send no server name or an unknown one.
     ///
     /// # Errors
     /// A file is missing or invalid.
@@ -191,7 +191,7 @@ pub fn check_certificate(files: &HostCertificate) -> Result<(), TlsError> {
     read(&Arc::new(rustls::crypto::aws_lc_rs::default_provider()), files).map(drop)
 }
 
-/// The names in a file's first certificate.
+/// The DNS names and IP addresses in a file's first certificate.
 pub(super) fn names_in(path: &Path) -> Result<Vec<String>, TlsError> {
     let chain = parse_chain(path, &read_file(path)?)?;
     let (_, leaf) = X509Certificate::from_der(&chain[0])

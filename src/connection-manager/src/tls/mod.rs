@@ -112,6 +112,6 @@ fn exported_key(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;
     }
-    // An empty context and none are the same in 1.3; the specification says empty.
+    // In TLS 1.3 an empty context is equivalent to no context. RFC 9266 specifies an empty one.
     connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b"")).ok()
 }

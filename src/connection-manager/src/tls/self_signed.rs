@@ -1,4 +1,4 @@
-//! A certificate for a virtual host that was given none, so that a first start needs no set-up.
+//! Generates a certificate for a virtual host that has none configured, so that the first start needs no set-up.
 //!
 //! Some clients cannot accept a self-signed certificate, but can trust a CA. So each host gets a CA of its own. Trusting it is safe: it
 //! is name-constrained to that host, and its key is discarded once it has signed the certificate.

@@ -1,7 +1,7 @@
 //! Router discovery. The first router that answers under a configured name reports the other routers and later changes.
 //!
-//! The names are tried again when no link is left. A name may resolve to all routers, so a link made through it can lead to any of them.
-//! The others are dialled at their own addresses ([`super::peer`]).
+//! The configured names are tried again when no link is left. A name may resolve to all routers, so a link made through it can lead to any
+//! of them. The other routers are dialled at their own addresses ([`super::peer`]).
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ impl Uplink {
                         self.add_peers();
                     }
                     Err(error) => {
-                        tracing::warn!(%name, %error, "cannot resolve the routers' address; retrying. Check cluster.join and DNS")
+                        tracing::warn!(%name, %error, "cannot connect to a router at the configured address; retrying. Check cluster.join and DNS")
                     }
                 }
             }

@@ -15,7 +15,7 @@ use super::session::{Delivery, Session};
 use crate::metrics::LimitLabel;
 
 impl Uplink {
-    /// Handles one frame.
+    /// Handles one frame from a router.
     pub(super) fn receive(self: &Arc<Self>, link: &Arc<RouterLink>, frame: ToManager) {
         match frame {
             ToManager::Welcome { routers, leaders, .. } => {
@@ -24,7 +24,7 @@ impl Uplink {
             }
             ToManager::Leaders(leaders) => {
                 self.update_leaders(leaders.iter().copied());
-                // A newly elected router may have been announced sessions before it was ready to lead. Announce them again.
+                // The manager may have announced sessions to a newly elected router before it was ready to lead. Announce them again.
                 leaders.iter().filter(|it| it.node == Some(link.node)).for_each(|it| self.reannounce_shard(it.shard));
             }
             ToManager::Answered { request, .. }

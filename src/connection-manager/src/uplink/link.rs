@@ -17,7 +17,7 @@ use super::session::Session;
 pub(super) struct RouterLink {
     /// The router at the other end.
     pub(super) node: NodeId,
-    /// Its protocol version.
+    /// The router's protocol version.
     pub(super) version: u32,
     sender: mpsc::Sender<ToRouter>,
     /// Sessions that found the link full. Each appears about once, so the number of sessions bounds the queue.
@@ -29,7 +29,7 @@ pub(super) struct RouterLink {
     receipts: Mutex<Receipts>,
 }
 
-/// Pending receipts for stanzas from the router. Bounded by the link's capacity.
+/// The receipts that the manager still owes the router for delivered stanzas. Bounded by the link's capacity.
 #[derive(Debug, Default)]
 struct Receipts {
     /// The highest receipt number received.
@@ -42,12 +42,12 @@ struct Receipts {
     unknown_sessions: BTreeSet<(SessionId, Epoch)>,
 }
 
-/// Why a frame can't be sent just now.
+/// Why no capacity could be reserved for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NoPermit {
     /// The link's queue is full.
     Full,
-    /// The link is gone.
+    /// The link is closed.
     Lost,
 }
 
@@ -98,8 +98,8 @@ impl RouterLink {
         }
     }
 
-    /// Records that a stanza arrived for an unknown session: one that was bound after its requester had gone, over a link that was lost.
-    /// The router is told that the session ended before it gets the receipt.
+    /// Records that a stanza arrived for a session that this manager does not know. This happens if the link was lost before the bind
+    /// response arrived. The manager reports the session as ended before it sends the stanza's receipt.
     pub(super) fn record_unknown_session(&self, session: SessionId, epoch: Epoch) {
         self.receipts.lock().unknown_sessions.insert((session, epoch));
     }
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|places| places.to_vec()));
     }
 
-    /// P1: otherwise the router would count a lost stanza as delivered.
+    /// P1: if the receipt came first, the router would count a lost stanza as delivered.
     #[test]
     fn unknown_session_is_reported_to_the_router_before_the_stanza_receipt() {
         let (sender, mut receiver) = mpsc::channel(1);

@@ -19,7 +19,7 @@ const ACK_REQUEST_BYTES: u32 = 32 * 1024;
 pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
 /// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
 const BACKLOG_STANZAS: usize = 900;
-/// After this many sweeps without an ack, a backlog no longer throttles the client.
+/// After this many idle-session sweeps without an ack, a backlog no longer throttles the client.
 const STALLED_SWEEPS: u8 = 2;
 /// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
 const CHUNK_STANZAS: usize = 64;
@@ -46,7 +46,7 @@ pub(super) struct StreamManagement {
     resumption: Resumption,
     /// Whether `<enabled/>` goes into SASL2's `<success/>`, so that it must not be written again.
     pub(super) is_inline: bool,
-    /// Unacked stanzas up to this sequence number are still to be restored to a router.
+    /// A new leader still needs copies of the unacked stanzas up to this sequence number, to restore its outbox.
     restore_up_to: Option<Sequence>,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct StreamManagement {
 pub(super) enum Resumption {
     /// The client did not request resumption, or it is not allowed.
     Never,
-    /// Requested. The client is told once the router has accepted the frame with this sequence number.
+    /// The client has requested resumption. It gets `<enabled/>` once the router has accepted the frame with this sequence number.
     Requested(Sequence, Box<Resumable>),
     /// Granted to the client, for this many seconds after the loss of its connection.
     Granted(u32),
@@ -226,7 +226,7 @@ impl StreamManagement {
         self.restore_up_to = received.filter(|_| !self.unacked_queue.is_empty());
     }
 
-    /// Whether unacked stanzas remain to be restored.
+    /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.
     pub(super) fn is_restoring(&self) -> bool {
         self.restore_up_to.is_some()
     }
@@ -286,7 +286,7 @@ mod tests {
         let resumable = Resumable { id: "x".into(), max: 300, location: None };
         let asked = Resumption::Requested(Sequence(3), Box::new(resumable.clone()));
         let mut management = StreamManagement::new(Sequence(3), Sequence(0), asked);
-        assert!(!management.should_request_ack(Sequence(20)), "it does not count yet");
+        assert!(!management.should_request_ack(Sequence(20)), "the client has not started counting");
         assert_eq!((management.take_resumption_grant(Sequence(2)), management.resumable_for()), (None, None));
         assert_eq!(management.take_resumption_grant(Sequence(3)), Some(Box::new(resumable)));
         assert_eq!((management.take_resumption_grant(Sequence(3)), management.resumable_for()), (None, Some(300)));
@@ -298,7 +298,7 @@ mod tests {
         assert!(!management.should_request_ack(Sequence(ACK_REQUEST_STANZAS - 1)));
         assert!(management.should_request_ack_at_sweep(Sequence(ACK_REQUEST_STANZAS - 1)));
         assert!(!management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)), "one ack request at a time");
-        management.handle_ack(7, Sequence(2 * ACK_REQUEST_STANZAS)).expect("not too many");
+        management.handle_ack(7, Sequence(2 * ACK_REQUEST_STANZAS)).expect("the ack count is valid");
         assert!(management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)));
         assert!(!management.should_request_ack_at_sweep(Sequence(2 * ACK_REQUEST_STANZAS)));
     }
@@ -309,11 +309,11 @@ mod tests {
         let count = CHUNK_STANZAS + 10;
         (1..=count).for_each(|id| management.push_unacked(message(id)));
         let received = Sequence(100 + count as u64);
-        management.handle_ack(3, received).expect("not too many");
+        management.handle_ack(3, received).expect("the ack count is valid");
         management.restore(Some(received));
         let (last, newest) = management.next_restore_chunk().expect("a chunk");
         assert_eq!((last, newest.len(), newest.last()), (received, CHUNK_STANZAS, Some(&message(count))));
-        management.handle_ack(5, received).expect("not too many");
+        management.handle_ack(5, received).expect("the ack count is valid");
         management.push_unacked(message(count + 1));
         let (last, oldest) = management.next_restore_chunk().expect("a chunk");
         assert_eq!(last, Sequence(110));
@@ -328,20 +328,20 @@ mod tests {
         (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
         assert!(
             management.has_backlog() && management.should_request_ack(Sequence(4)),
-            "asked although there are few stanzas"
+            "a backlog triggers an ack request even for few stanzas"
         );
         (0..STALLED_SWEEPS).for_each(|_| management.sweep());
         assert!(!management.has_backlog());
-        management.handle_ack(1, Sequence(4)).expect("not too many");
+        management.handle_ack(1, Sequence(4)).expect("the ack count is valid");
         assert!(management.has_backlog());
-        management.handle_ack(3, Sequence(4)).expect("not too many");
+        management.handle_ack(3, Sequence(4)).expect("the ack count is valid");
         assert!(!management.has_backlog());
     }
 
     #[test]
     fn early_ack_request_gets_further_acks_until_no_stanza_is_pending() {
         let mut management = new(2, 0);
-        assert_eq!(management.handle_accepted(Sequence(3), true), None, "nobody asked");
+        assert_eq!(management.handle_accepted(Sequence(3), true), None, "the client has not requested an ack");
         assert_eq!(management.handle_ack_request(Sequence(3), true), 1);
         assert_eq!(management.handle_accepted(Sequence(4), true), Some(2));
         assert_eq!(management.handle_accepted(Sequence(5), false), Some(3));
@@ -354,10 +354,10 @@ mod tests {
         assert!(!management.should_request_ack(Sequence(4)), "nothing was sent since");
         assert!(management.should_request_ack(Sequence(6)));
         assert!(!management.should_request_ack(Sequence(7)), "the first is not answered");
-        management.handle_ack(1, Sequence(7)).expect("not too many");
+        management.handle_ack(1, Sequence(7)).expect("the ack count is valid");
         assert_eq!(management.acknowledged(), Sequence(5));
         assert!(management.should_request_ack(Sequence(7)));
-        management.handle_ack(1, Sequence(7)).expect("not too many");
+        management.handle_ack(1, Sequence(7)).expect("the ack count is valid");
         assert!(
             !management.should_request_ack(Sequence(7)),
             "after a partial ack, the next request waits for a new stanza"

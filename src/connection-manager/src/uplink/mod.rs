@@ -79,7 +79,7 @@ pub(crate) struct Uplink {
     unreachable_shards: RwLock<HashSet<ShardId>>,
     /// The most recently reported list of routers.
     routers: Mutex<Vec<RouterInfo>>,
-    /// Addresses that already have a [`peer`] task.
+    /// The router addresses for which a [`peer`] task is already running.
     addresses: Mutex<HashSet<Arc<str>>>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -165,7 +165,7 @@ impl Uplink {
         self.sessions.remove(session);
     }
 
-    /// Closes all links. Unaccepted frames are lost with this process.
+    /// Closes all links. Frames that no router has accepted are lost when this process exits.
     pub(crate) async fn stop(&self) {
         self.stop.cancel();
         self.tasks.close();
@@ -212,7 +212,7 @@ impl Uplink {
         self.add(Session::resumed(resumed, link, self.clock.now_s()), term)
     }
 
-    /// Registers a session. `term` is the term of the leader that knows it.
+    /// Registers a session. `term` is the term of the leader that bound or resumed it.
     fn add(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundHandle {
         if let Some(older) = self.sessions.insert(&session) {
             let error = vesta_xmpp::StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);

@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 
 use vesta_wire::Sequence;
 
-/// Bounds of [`Outgoing`].
+/// The size limits of a client's output queue ([`Outgoing`]).
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OutgoingLimits {
     pub(super) bytes: usize,
@@ -14,7 +14,7 @@ pub(super) struct OutgoingLimits {
 /// The output for one write of the connection.
 #[derive(Debug)]
 pub(crate) struct Batch {
-    /// The XML.
+    /// The serialized XML to write.
     pub(crate) bytes: Vec<u8>,
     /// The last frame in the batch. The connection reports it once the batch is written.
     pub(crate) last: Sequence,
@@ -26,7 +26,8 @@ pub(crate) struct Batch {
 pub(super) struct Outgoing {
     queued: Vec<u8>,
     queued_stanzas: u32,
-    /// The offset, plus one, of a position reserved for a later element. Only the bytes before it may be sent. See [`Outgoing::hold`].
+    /// The offset, plus one, of a position reserved for a later element. Only the bytes before it may be sent. See
+    /// [`Outgoing::set_barrier`].
     barrier: Option<NonZeroU32>,
     /// Bytes that the connection has taken but not yet written.
     writing_bytes: u32,
@@ -45,7 +46,7 @@ impl Outgoing {
         self.queued_stanzas += 1;
     }
 
-    /// Reserves the position at the end of the queue. Later output is held until [`Outgoing::release`].
+    /// Reserves the position at the end of the queue. Later output stays buffered until [`Outgoing::release_barrier`].
     pub(super) fn hold(&mut self) {
         self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.queued.len() as u32));
     }
@@ -78,12 +79,12 @@ impl Outgoing {
         self.writing_stanzas = 0;
     }
 
-    /// Stanzas that wait or are being written.
+    /// The number of stanzas that are queued or being written.
     pub(super) fn stanzas(&self) -> usize {
         (self.queued_stanzas + self.writing_stanzas) as usize
     }
 
-    /// Bytes that wait or are being written.
+    /// The number of bytes that are queued or being written.
     pub(super) fn bytes(&self) -> usize {
         self.queued.len() + self.writing_bytes as usize
     }

@@ -66,22 +66,22 @@ impl Uplink {
             |reason: &str| LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() };
         let mut channel = self.dialer.attach(info).await?;
         let hello = ToRouter::Hello { manager: self.manager.clone(), version: VERSION };
-        channel.sender.send(hello).await.map_err(|_| refused("closed the link at once"))?;
+        channel.sender.send(hello).await.map_err(|_| refused("it closed the link immediately"))?;
         let welcome = tokio::time::timeout(WELCOME_TIMEOUT, channel.receiver.recv()).await;
         let Ok(Some(ToManager::Welcome { version, node, shards, routers, leaders })) = welcome else {
-            return Err(refused("said no welcome"));
+            return Err(refused("it sent no welcome frame"));
         };
         if version < OLDEST_VERSION {
-            return Err(refused("is too old for this connection manager: upgrade it"));
+            return Err(refused("it is too old for this connection manager: upgrade it"));
         }
         let link = RouterLink::new(node, version, channel.sender.clone());
         {
             let mut routes = self.routes.write();
             if !routes.set_shards(shards) {
-                return Err(refused("belongs to a cluster with another number of shards"));
+                return Err(refused("it belongs to a cluster with a different number of shards"));
             }
             if !routes.link_up(&link) {
-                return Err(refused("is linked by another address already"));
+                return Err(refused("it is already connected at another address"));
             }
         }
         let guard = LinkGuard { uplink: self.clone(), link };
@@ -89,7 +89,7 @@ impl Uplink {
         self.metrics.links.inc();
         self.set_routers(routers);
         self.update_leaders(leaders);
-        // Covers the shards whose leader was known before the link came up.
+        // Also announce the sessions of shards whose leader was already known before the link came up.
         Span::current().record("xmpp.sessions", guard.attach_led_shards());
         self.changes.send_modify(|count| *count += 1);
         Ok((guard, channel))

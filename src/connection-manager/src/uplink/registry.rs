@@ -1,4 +1,4 @@
-//! All sessions of this manager, by number.
+//! The table of all sessions of this connection manager, by session id.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use vesta_xmpp::hash::HashMap;
 
 use super::session::Session;
 
-/// Equal to the default number of shards, so that links of different shards do not contend for a lock.
+/// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend for a lock.
 const STRIPES: usize = 64;
 
 type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;

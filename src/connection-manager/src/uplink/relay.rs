@@ -48,7 +48,7 @@ impl Incoming {
 #[derive(Default)]
 pub(super) struct Relays {
     next_id: AtomicU64,
-    /// One entry per HTTP request in progress, so the connection limit bounds it.
+    /// The response channels of pending requests. Each belongs to an HTTP request in progress, so the connection limit bounds their number.
     pending: Mutex<HashMap<u64, oneshot::Sender<Option<Bytes>>>>,
     incoming: OnceLock<mpsc::Sender<Incoming>>,
 }
@@ -77,7 +77,7 @@ impl Drop for PendingRelayGuard<'_> {
 }
 
 impl Uplink {
-    /// The number by which other managers address this process.
+    /// The random id of this process, by which other connection managers address it.
     pub(crate) fn incarnation(&self) -> u64 {
         self.manager.incarnation
     }

@@ -188,7 +188,8 @@ impl Uplink {
         }
     }
 
-    /// Calls the leader of a peer's queue. `call` is told whether an earlier attempt may have arrived. `None`: no answer in time.
+    /// Sends a request to the router that holds the outgoing queue for a server or component. The argument of `call` says whether an
+    /// earlier attempt may have arrived. Returns `None` on timeout.
     pub(crate) async fn call_queue(
         &self,
         queue: &BareJid,

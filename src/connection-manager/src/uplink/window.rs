@@ -1,4 +1,4 @@
-//! The events from a session's client that no router has accepted yet. They are kept for retransmission, and released to the router
+//! Holds the events from a session's client that no router has accepted yet. They are kept for retransmission, and sent to the router
 //! slowly enough that their responses fit into the session's outbox.
 
 use std::collections::VecDeque;
@@ -41,7 +41,7 @@ impl Window {
         Self { accepted, ..Self::default() }
     }
 
-    /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_room`].
+    /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_capacity`].
     pub(super) fn push(&mut self, event: Inbound) {
         self.bytes += size_bytes(&event);
         self.events.push_back(event);
@@ -72,7 +72,7 @@ impl Window {
         Sequence(self.accepted.0 + u64::from(self.released))
     }
 
-    /// How many events are kept.
+    /// The number of unaccepted events.
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }

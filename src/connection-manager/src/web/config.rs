@@ -7,7 +7,7 @@ use std::time::Duration;
 use url::Url;
 use vesta_xmpp::Secret;
 
-/// The web listener. The default has no addresses.
+/// The settings of the web listener. By default it has no listen addresses.
 #[derive(Clone, Debug, Default)]
 pub struct WebConfig {
     /// Listen addresses for HTTP. Their traffic counts as encrypted, because it comes from a proxy or from this machine.
@@ -18,7 +18,7 @@ pub struct WebConfig {
     pub optional: Vec<SocketAddr>,
     /// The URL at which clients reach the listener. `None`: derive it from each request.
     pub public_url: Option<Url>,
-    /// The addresses of that URL's host, for XEP-0487.
+    /// The IP addresses of the host in `public_url`, for XEP-0487.
     pub public_ips: Vec<IpAddr>,
     /// Further origins whose pages may connect, or `*`.
     pub origins: Vec<String>,
@@ -28,7 +28,7 @@ pub struct WebConfig {
     pub files: Option<FilesConfig>,
 }
 
-/// The chat page.
+/// The settings of the web chat page.
 #[derive(Clone, Debug)]
 pub struct ChatConfig {
     /// The directory with the files of Converse.js.

@@ -139,7 +139,7 @@ impl Web {
         });
     }
 
-    /// Counts and returns the 429 response for an address or account that has exceeded its share of a resource pool.
+    /// Builds the 429 response for an address or account that has exceeded its quota of a resource pool, and counts it in the metrics.
     fn over_quota(&self, text: impl Into<String>) -> HttpError {
         self.shared.metrics.record_limit(crate::metrics::LimitLabel::Share);
         HttpError::new(StatusCode::TOO_MANY_REQUESTS, text)

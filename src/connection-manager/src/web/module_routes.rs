@@ -1,4 +1,4 @@
-//! The routes that the routers' modules declare, below `/modules/HOST/`.
+//! Forwards HTTP requests below `/modules/HOST/` to the modules on the routers that declare those routes.
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};

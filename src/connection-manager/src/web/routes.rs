@@ -122,7 +122,7 @@ async fn dispatch(
     }
     let methods = route.label_and_methods().1;
     if route != Route::Unknown && !methods.split(", ").any(|method| method == request.method()) {
-        let text = format!("This address takes {methods}.\n");
+        let text = format!("This URL accepts only {methods}.\n");
         return Ok((StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, methods)], text).into_response());
     }
     match route {

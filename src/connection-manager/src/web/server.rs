@@ -42,7 +42,8 @@ pub(crate) enum Scheme {
 pub(super) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
-    /// `None` for a trusted proxy, whose requests come from many clients, and after an upgrade to WebSocket.
+    /// The connection's slot in the admission limits. `None` for a trusted proxy, whose requests come from many clients, and after an
+    /// upgrade to WebSocket.
     pub(super) admitted: Mutex<Option<AdmittedConnection>>,
     requests: AtomicU64,
 }

@@ -75,7 +75,7 @@ impl Account {
         self.retain_caches = true;
     }
 
-    /// Whether the caches are worth keeping without sessions.
+    /// Whether to keep the caches while the account has no sessions: a module has asked for it, or the message store's state is loaded.
     pub fn is_worth_keeping(&self) -> bool {
         self.retain_caches || self.message_store.is_loaded()
     }
@@ -99,7 +99,7 @@ impl Account {
         }
     }
 
-    /// Whether the cached rules let a stanza pass.
+    /// Whether the account's cached filter rules allow a stanza.
     pub(crate) fn rules_allow(&self, direction: Direction, stanza: &Envelope) -> bool {
         self.rules.as_ref().is_none_or(|rules| rules.allows(&self.jid, direction, stanza))
     }
@@ -216,7 +216,7 @@ impl Account {
         Ok(self.message_store.offline_count())
     }
 
-    /// Whether writes or a flush are in progress, so that the cache must be kept.
+    /// Whether message store writes or a flush of offline messages are in progress, so that the cache must be kept.
     pub fn has_pending_writes(&self) -> bool {
         self.message_store.has_pending_writes() || self.message_store.is_flushing()
     }

@@ -1,4 +1,4 @@
-//! An account's contacts from its roster and its groups together, for modules that decide on access.
+//! Combines an account's roster and shared groups into one view of its contacts, for modules that make access decisions.
 
 use std::borrow::Cow;
 

@@ -40,7 +40,7 @@ pub struct Context<'a> {
     pub session: Option<&'a Arc<Session>>,
     /// The engine's settings.
     pub settings: &'a Settings,
-    /// The owners of all domains.
+    /// The route table, which says whether a domain is a virtual host, a service, a component or a remote server.
     pub routes: &'a Arc<crate::data::host::RouteTable>,
     /// The services of all virtual hosts, by domain.
     pub(crate) services: &'a BTreeMap<String, HostedService>,
@@ -66,7 +66,7 @@ impl<'a> Context<'a> {
         self.ports.ingress().map_or_else(|| self.random_id(), |DedupHash(ingress)| ingress.to_string())
     }
 
-    /// A hash that outsiders cannot predict. It is valid until the shard's leader changes.
+    /// Hashes a value with a secret key, so that clients cannot predict the result. The hash is valid until the shard's leader changes.
     pub fn digest(&self, value: impl Hash) -> KeyHash {
         self.ports.recent().hash_key(value)
     }
@@ -81,7 +81,7 @@ impl<'a> Context<'a> {
         self.settings.login_policy(&self.host.domain)
     }
 
-    /// The engine's limits in bytes.
+    /// The engine's size limits for stanzas and queues.
     pub fn limits(&self) -> crate::data::settings::Limits {
         self.deployment.limits
     }
@@ -129,7 +129,8 @@ impl<'a> Context<'a> {
         self.ports.unacked(session.key)
     }
 
-    /// The shard's generation. Replicated records of an earlier one may have been lost.
+    /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. Records that were
+    /// replicated in an earlier generation may have been lost.
     pub fn generation(&self) -> u64 {
         self.ports.fence().generation
     }
@@ -139,7 +140,7 @@ impl<'a> Context<'a> {
         secrets::deployment_secret(self.ports, name).await
     }
 
-    /// The codec of archive ids.
+    /// Loads the codec that converts between stored message ids and the archive ids that clients see.
     pub async fn load_archive_ids(&self) -> Result<ArchiveIds, StoreError> {
         self.ports.load_archive_ids().await
     }
@@ -178,8 +179,8 @@ impl<'a> Context<'a> {
         self.ports.session_count(&self.account.jid)
     }
 
-    /// Sets or clears a session's slot, which outlives leader changes and resumptions. While a rolling upgrade from release 0.1.0 is
-    /// in progress, only slot 280 is set.
+    /// Sets or clears a session's [`Slot`], a module's value that survives leader changes and resumptions. During a rolling upgrade from
+    /// release 0.1.0, only slot 280 (carbons) is set.
     ///
     /// # Errors
     /// The value is larger than [`Slot::BYTES_MAX`], or the leadership has ended.

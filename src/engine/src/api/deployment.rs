@@ -84,7 +84,7 @@ impl Deployment {
         self.privileges.contains_key(account)
     }
 
-    /// `None` unless the domain is a virtual host.
+    /// The login policy of a virtual host. `None` for any other domain.
     pub(crate) fn login_policy(&self, domain: &str) -> Option<&Policy> {
         self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
     }

@@ -74,7 +74,7 @@ pub struct InboundSubscription {
 /// A message between modules in two local accounts or entities. No client sees it. It is a state update, and may be repeated.
 #[derive(Clone, Debug)]
 pub struct Signal {
-    /// Selects the handler.
+    /// The signal's name, which selects the handler.
     pub name: &'static str,
     /// The account or entity that sends it.
     pub from: BareJid,
@@ -151,7 +151,7 @@ pub struct AccountRemoved;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct AccessEnded {
-    /// The id of the one device that is revoked. `None`: the account's credential generation has risen.
+    /// The id of the revoked device. `None` if all earlier logins are revoked, because the account's credential generation has risen.
     pub device: Option<String>,
 }
 

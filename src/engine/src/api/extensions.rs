@@ -8,7 +8,7 @@ use super::hooks::Context;
 use crate::data::extension::{Decision, EventData, EventKind};
 
 impl Context<'_> {
-    /// Tells webhooks and plug-ins of an event.
+    /// Notifies webhooks and plug-ins of an event.
     pub fn emit(&self, kind: EventKind, data: impl Fn() -> EventData) {
         self.settings.emit(kind, data);
     }

@@ -33,7 +33,7 @@ pub enum FilterDecision {
     Refuse(Box<Envelope>),
 }
 
-/// One account's rules.
+/// One account's filter rules, such as its block list.
 pub trait Rules: Debug + Send + Sync {
     /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
@@ -42,7 +42,7 @@ pub trait Rules: Debug + Send + Sync {
 /// Loads accounts' rules. After a change, the module calls [`Context::reload_filters`].
 #[async_trait]
 pub trait Filter: Send + Sync {
-    /// The rules of the context's account. `None`, for an account without any, keeps it on the fastest path.
+    /// Loads the rules of the context's account. Return `None` if it has none, so that its stanzas skip the check.
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError>;
 }
 

@@ -35,7 +35,7 @@ pub trait GroupSource: Send + Sync {
     async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError>;
 }
 
-/// One account's groups.
+/// The shared roster groups that one account is a member of.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups(Box<[Arc<Group>]>);
 
@@ -44,7 +44,7 @@ impl Groups {
         self.names_of(entity).next().is_some()
     }
 
-    /// The names of the groups that `entity` is in too.
+    /// The names of the account's groups that also contain `entity`.
     pub(crate) fn names_of(&self, entity: &Jid) -> impl Iterator<Item = &String> {
         self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
     }
@@ -68,7 +68,7 @@ impl Groups {
         self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
     }
 
-    /// A contact as the client sees it, given the user's own item for it.
+    /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client sees.
     pub(crate) fn merge(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
         if contact.is_full() || !self.contains(contact) {
             return personal;

@@ -4,7 +4,7 @@
 //! every stanza from or to an account ──► filter                         detached, resumed, (in)active ──► session_activity
 //! client ──► outbound_message ──► routing ──► inbound_message ──► delivery ──► message_delivered
 //!                 └─ archived, if it is ──► message_sent  │ └─ archived, if it is, before delivery
-//!                                                         └─ nobody takes it ──► undeliverable_message
+//!                                                         └─ no resource accepts it ──► undeliverable_message
 //! client ──► presence ──► session_available, session_unavailable        end of a session ──► session_ended
 //! IQ to the server or to an account ──► iq_get, iq_set                  end of an account ──► account_removed
 //! anything to a domain of its own ──► service                           end of another account ──► grantee_removed
@@ -65,7 +65,8 @@ pub enum Order {
 /// A handler for events of type `E`. A module implements it once for each event type that it handles.
 #[async_trait]
 pub trait Hook<E: Send>: Send + Sync {
-    /// Whether to call [`Hook::on`] at all. A handler of frequent events saves an allocation by ruling most of them out here.
+    /// Whether to call [`Hook::on`] for this event. Returning `false` saves the allocation of its future, which matters for frequent
+    /// events.
     fn applies(&self, _event: &E) -> bool {
         true
     }
@@ -321,7 +322,7 @@ impl Hooks {
         self.signals.push((name, handler));
     }
 
-    /// Watches the messages of some accounts.
+    /// Registers a [`Watcher`], which observes the messages of the accounts that it selects.
     pub fn watcher(&mut self, watcher: Arc<dyn Watcher>) {
         self.watchers.push(watcher);
     }
@@ -331,12 +332,12 @@ impl Hooks {
         self.groups = Some(source);
     }
 
-    /// A client sends available presence, broadcast or directed. Handlers may change the stanza.
+    /// Fires when a client sends available presence, broadcast or directed. Handlers may change the stanza.
     pub fn outbound_presence(&mut self, order: Order, handler: Arc<dyn Hook<OutboundPresence>>) {
         self.outbound_presence.add(order, handler);
     }
 
-    /// A subscription stanza has arrived, and has not changed the roster yet.
+    /// Fires when a subscription stanza arrives, before it changes the roster.
     pub fn inbound_subscription(&mut self, order: Order, handler: Arc<dyn Hook<InboundSubscription>>) {
         self.inbound_subscription.add(order, handler);
     }
@@ -377,7 +378,7 @@ impl Hooks {
         self.filters.push(filter);
     }
 
-    /// A session was detached or resumed, or its client became inactive or active. An event can be repeated or lost when the
+    /// Fires when a session is detached or resumed, or its client becomes inactive or active. An event can be repeated or lost when the
     /// shard's leader changes, and is dropped if the account's queue is full.
     pub fn session_activity(&mut self, order: Order, handler: Arc<dyn Hook<SessionActivity>>) {
         self.session_activity.add(order, handler);
@@ -450,13 +451,14 @@ impl Hooks {
         self.grantee_removed.add(order, handler);
     }
 
-    /// Declares the values under the key `prefix` for which `is_ban` holds as bans. Unlike grants, they outlive the account that they name.
+    /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a grant, a ban is
+    /// kept when the account that it names is removed.
     pub fn bans(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
         self.bans.push((prefix, is_ban));
     }
 
-    /// Declares that the configuration gives an account special rights at this host. Nobody with fewer rights can then change the
-    /// account, no login takes it over, and nobody can register its name.
+    /// Declares that the configuration gives an account special rights at this host. An administrator with fewer rights then cannot change
+    /// the account, no identity provider takes it over at login, and nobody can register its name.
     pub fn privilege(&mut self, account: BareJid, privilege: Privilege) {
         self.privileges.push((account, privilege));
     }

@@ -45,15 +45,15 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
-    /// Revokes the rights that a removed account has in the entities under `domain`. Runs in the account's event, and is repeated
-    /// until it succeeds; the name can't be registered again before.
+    /// Revokes the rights that a removed account has in the entities under `domain`. Runs in the account's event, and is retried until it
+    /// succeeds. Until then, the account's name cannot be registered again.
     ///
     /// # Errors
     /// Some rights may remain.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError>;
 }
 
-/// Operations on entities.
+/// Operations on the entity, such as a room, whose event is being handled.
 impl Context<'_> {
     /// The entity's records, sorted by name.
     pub fn records(&self) -> Vec<(String, Bytes)> {

@@ -101,7 +101,7 @@ impl Hook<UndeliverableMessage> for Spy {
 impl Hook<SessionAvailable> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
         let begins = event.starts_accepting_messages();
-        self.record(&format!("available, initial: {}, begins to take: {begins}", event.is_initial()));
+        self.record(&format!("available, initial: {}, starts accepting messages: {begins}", event.is_initial()));
         Flow::Continue
     }
 }
@@ -184,9 +184,9 @@ fn session_lifecycle_events_trigger_their_hooks() {
     let (world, take_calls) = world_with_spies(&[("spy", Order::Changes)]);
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence><priority>-1</priority></presence>");
-    assert_eq!(take_calls(), ["spy available, initial: true, begins to take: false"]);
+    assert_eq!(take_calls(), ["spy available, initial: true, starts accepting messages: false"]);
     romeo.sends("<presence/>");
-    assert_eq!(take_calls(), ["spy available, initial: false, begins to take: true"]);
+    assert_eq!(take_calls(), ["spy available, initial: false, starts accepting messages: true"]);
     romeo.sends("<presence type='unavailable'/>");
     assert_eq!(take_calls(), ["spy unavailable"]);
     romeo.disconnects();
@@ -195,11 +195,11 @@ fn session_lifecycle_events_trigger_their_hooks() {
     take_calls();
     romeo.disconnects();
     assert_eq!(take_calls(), ["spy unavailable", "spy ended"]);
-    world.administer("romeo@example.net", crate::engine::AdminCommand::Remove).expect("it is there");
+    world.administer("romeo@example.net", crate::engine::AdminCommand::Remove).expect("the account exists");
     assert_eq!(take_calls(), ["spy removed"]);
 }
 
-/// Answers with its scope.
+/// An IQ handler that answers a ping with the request's scope.
 struct Pong;
 
 #[async_trait]

@@ -1,4 +1,5 @@
-//! Timers and outgoing IQ requests of modules. Both live in the leader's memory: after a leader change, their handlers are never called.
+//! Timers and outgoing IQ requests of modules. Both are kept only in the shard leader's memory, so after a leader change their handlers are
+//! never called.
 
 use std::collections::BTreeMap;
 use std::fmt;

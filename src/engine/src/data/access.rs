@@ -14,11 +14,12 @@ use super::time::Timestamp;
 pub const INTERNAL: &str = "internal";
 pub(crate) const CERTIFICATE: &str = "certificate";
 pub(crate) const ANONYMOUS: &str = "anonymous";
-/// The key of the value that marks an account whose name its user has chosen.
+/// The key of the stored value that marks an account as self-registered, which means that its user chose the name.
 pub const SELF_REGISTERED: &str = "identity:self-registered";
 
-/// An account's credential generation. It rises with a lock, a new password, a change of owner or role, and when the owner disables
-/// the user. An account starts with its time of creation, so the next account of the same name never has the same generation.
+/// An account's credential generation. It rises when the account is locked, when its password, role or owning identity provider changes,
+/// and when that provider disables the user. The first value is derived from the creation time, so a later account of the same name never
+/// has the same generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Generation(pub u64);
 
@@ -79,8 +80,8 @@ pub struct Access {
 impl Access {
     /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an owner.
     ///
-    /// An account can have several links: one to single sign-on besides its owner's or, from an earlier release, to any provider.
-    /// Then `internal` wins, `oidc` comes last, and the others rank by name.
+    /// An account can have several links: one to single sign-on in addition to its owner's or, if an earlier release stored them, to any
+    /// providers. In that case `internal` has the highest priority, `oidc` the lowest, and the others are ordered by name.
     pub fn owner(&self) -> Option<&str> {
         let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
         let providers =

@@ -41,7 +41,7 @@ pub struct DedupTable {
     keys: Mutex<KeyWindow>,
 }
 
-/// A key of the table: a hash that outsiders cannot predict.
+/// A key of the deduplication table: a keyed hash that clients cannot predict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHash(u64);
 
@@ -97,7 +97,7 @@ impl DedupTable {
         self.record_latest(name, 0);
     }
 
-    /// Records `number` as the latest seen of a series of items that share one key.
+    /// Records `number` as the latest value seen for the key, such as a session's newest sequence number.
     pub fn record_latest(&self, name: KeyHash, number: u64) {
         self.keys().insert(name, number);
     }
@@ -166,7 +166,8 @@ impl AccountDedup<'_> {
         self.key_hashes(hashes).find_map(|name| self.table.keys().get(name)).map(|entry| StoredId(entry & !INHERITED))
     }
 
-    /// Returns whether the message is inherited, and clears that flag. The caller becomes responsible for delivery.
+    /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller then becomes
+    /// responsible for delivering the message.
     pub(crate) fn claim(self, hashes: DedupHashes) -> bool {
         let mut is_inherited = false;
         for name in self.key_hashes(hashes) {

@@ -5,13 +5,13 @@ use vesta_xmpp::{Envelope, MessageType, PresenceType, StanzaType};
 /// The guarantee for a stanza when a shard's leader changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeliveryClass {
-    /// Not lost, not duplicated, and in its sender's order (P1 to P3). For messages and IQs.
+    /// The stanza is delivered exactly once and in its sender's order (P1 to P3). Used for messages and IQs.
     Durable,
     /// Delivered once, in the same order for all recipients, who must be sessions. It is sent once per shard and once per connection
     /// manager. For room traffic.
     OrderedBroadcast,
-    /// Not lost, but it may be repeated, or replaced by its sender's next one. For presence and other notifications of a state that
-    /// the client can also fetch.
+    /// The stanza is not lost, but it may be duplicated, or superseded by its sender's next update. Used for presence and other
+    /// notifications of a state that the client can also fetch.
     StateUpdate,
     /// Sent without waiting for an ack. The stanza may be lost, and is dropped and counted under load.
     BestEffort,

@@ -10,7 +10,7 @@ impl From<StoreError> for StanzaError {
     /// `wait / resource-constraint` while the database or the shard is unavailable, `cancel / internal-server-error` for a bug.
     fn from(error: StoreError) -> Self {
         match error {
-            // This error is never sent: see `Ports::yield_to_next`.
+            // The sender never gets this error, because the next leader handles the stanza (`StorePorts::yield_to_next`).
             StoreError::Fenced => tracing::debug!(%error, "leadership lost; the next leader handles the stanza"),
             _ => tracing::warn!(%error, "cannot process a stanza; its sender gets an error. Check the database"),
         }
@@ -62,7 +62,7 @@ pub enum AccountError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The operation could not be completed for now.
+    /// The operation's outcome is unknown, for example because the shard has no leader or no quorum.
     #[error(transparent)]
     Undecided(#[from] OutcomeUnknown),
 }

@@ -1,4 +1,5 @@
-//! The ports of plug-ins, webhooks and rules. Without them, a stanza or an event costs one test for `None`.
+//! The traits through which the engine calls plug-ins, webhooks and filter rules. If none is configured, a stanza or an event costs only
+//! one check for `None`.
 
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -31,7 +32,7 @@ pub trait Inspector: Debug + Send + Sync {
     }
 }
 
-/// The kinds of events.
+/// The kinds of events that webhooks and plug-ins can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventKind {
     /// An account was created.
@@ -51,7 +52,7 @@ impl EventKind {
     pub const ALL: [Self; 5] =
         [Self::AccountCreated, Self::Login, Self::OfflineMessage, Self::RoomCreated, Self::Report];
 
-    /// The name that other systems see.
+    /// The event's name in webhooks and plug-ins, such as `account.created`.
     pub fn name(self) -> &'static str {
         match self {
             Self::AccountCreated => "account.created",
@@ -73,7 +74,7 @@ pub trait Observer: Debug + Send + Sync {
 }
 
 impl crate::data::settings::Settings {
-    /// Tells webhooks and plug-ins of an event.
+    /// Notifies webhooks and plug-ins of an event.
     pub fn emit(&self, kind: EventKind, data: impl Fn() -> EventData) {
         if let Some(observer) = &self.observer {
             observer.observe(kind, &data);
@@ -84,7 +85,7 @@ impl crate::data::settings::Settings {
 /// The individual users to whom a room would forward a stanza: the occupant JID of a private message or request, or the invitees.
 pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
     use vesta_xmpp::{MessageType, StanzaType};
-    /// Bounds the work. Rooms have a lower limit on the invitations in one message.
+    /// The maximum number of invitees to check. Rooms have a lower limit on the invitations in one message.
     const INVITEES_MAX: usize = 256;
     match (stanza.kind, &stanza.to) {
         (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),

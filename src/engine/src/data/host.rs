@@ -33,7 +33,7 @@ impl DomainKind {
 #[derive(Clone, Debug, Default)]
 pub struct RouteTable {
     owners: BTreeMap<String, DomainKind>,
-    /// The other domains that are remote servers. `None` without federation.
+    /// The filter that decides which unlisted domains count as remote servers. `None` without federation.
     remote: Option<DomainFilter>,
 }
 
@@ -54,7 +54,7 @@ impl DomainFilter {
     }
 }
 
-/// Whether a sender belongs to a [party](RouteTable::party).
+/// Whether a sender's bare JID or domain equals `party`, a quota key from [`RouteTable::party`].
 pub fn is_of_party(sender: &vesta_xmpp::Jid, party: &str) -> bool {
     sender.bare_str() == party || sender.domain() == party
 }
@@ -77,7 +77,7 @@ pub struct Collision {
     pub owner: Owner,
 }
 
-/// The winner of a [`Collision`].
+/// The existing owner of the domain in a [`Collision`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[non_exhaustive]
 pub enum Owner {
@@ -91,7 +91,7 @@ pub enum Owner {
     #[error("belongs to the virtual host {0}")]
     OtherHost(String),
     /// Another service already has the domain.
-    #[error("is another service already")]
+    #[error("already belongs to another service")]
     Service,
 }
 
@@ -127,7 +127,7 @@ impl RouteTable {
         Self { owners: BTreeMap::new(), remote }
     }
 
-    /// Whether any stanza can leave the cluster.
+    /// Whether federation is enabled or an external component is configured.
     pub fn has_peers(&self) -> bool {
         self.remote.is_some() || self.domains(DomainKind::Component).next().is_some()
     }

@@ -19,7 +19,7 @@ pub struct Identity {
     pub provider: String,
     /// The user's account.
     pub account: BareJid,
-    /// The provider's permanent id of the user. The account refuses any other from then on. May be empty.
+    /// The provider's permanent id of the user. Once it is stored, the account refuses logins with a different id. May be empty.
     pub subject: String,
     /// A value that changes with the user's password. A change ends the user's sessions and tokens. May be empty.
     pub password_stamp: String,

@@ -22,7 +22,7 @@ const ENTRIES_MIN: usize = 2_048;
 #[derive(Clone, Debug)]
 pub(crate) struct LoginVerifier {
     pub(crate) verifier: Verifier,
-    /// The account's generation. `None` for a decoy.
+    /// The account's credential generation. `None` for a decoy verifier, which hides that the account is missing or cannot log in.
     pub(crate) generation: Option<Generation>,
 }
 

@@ -99,7 +99,8 @@ impl DedupHash {
         let is_added = |child: &Element| child.is(ns::STANZA_ID, "stanza-id") || child.is(ns::DELAY, "delay");
         let mut content = Vec::with_capacity(message.content.len());
         element.retain_children(|child| !is_added(child));
-        // Written one by one, each child would repeat the prefixes that the stanza declares.
+        // If the stanza has extra attributes, serialize the children together. Otherwise each would repeat the stanza's namespace prefix
+        // declarations.
         match message.attributes.is_empty() {
             true => element.children().for_each(|child| child.write(&mut content, ns::CLIENT)),
             false => Element::new(ns::CLIENT, "message")

@@ -1,4 +1,4 @@
-//! The forms in which clients use a password.
+//! Computes the normalized forms of a password that different clients may use to log in.
 //!
 //! With SCRAM the client prepares the password, and clients disagree on how: most apply SASLprep (RFC 5802 §2.2), some apply its
 //! successor OpaqueString (RFC 8265), and some use the bytes as typed. The forms differ for characters such as `µ`, `ﬁ` and `½`. A

@@ -22,8 +22,8 @@ use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Jid, StreamError};
 /// An account's sessions, usually one or two.
 pub type Sessions = SmallVec<[Arc<Session>; 2]>;
 
-/// Everything that the engine can do during one event. Each event gets its own, so that the router can tell when the work that it
-/// caused is done. Modules use [`Context`](crate::hooks::Context) instead.
+/// All I/O operations that the engine can perform during one event. Each event gets its own instance, so that the router can tell when all
+/// work caused by the event is done. Modules use [`Context`](crate::hooks::Context) instead.
 pub trait Ports: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync {}
 
 impl<T: ClockPorts + SessionPorts + RoutingPorts + OfflinePorts + StorePorts + Send + Sync> Ports for T {}
@@ -124,7 +124,7 @@ pub trait RoutingPorts {
     /// Like [`RoutingPorts::await_entry`], but for a duplicate of a message that is not stored.
     fn await_unlogged(&self, account: &BareJid, dedup_key: DedupKey);
 
-    /// The start of the [deduplication window](crate::recent).
+    /// The start of the [deduplication window](crate::dedup).
     fn remembers_since(&self) -> Timestamp;
 
     /// The deduplication keys of the shard's recent stanzas.
@@ -141,8 +141,8 @@ pub trait OfflinePorts {
     /// Whether one of these sessions is connected and has capacity for more messages.
     fn has_capacity(&self, recipients: &[SessionKey]) -> bool;
 
-    /// Whether each message has reached the manager of one of its sessions in `delivered_to`. If those sessions are abandoned, one
-    /// of the `recipients` must be connected instead.
+    /// Whether each message has reached the connection manager of one of its sessions in `delivered_to`. If those sessions are all detached
+    /// and no manager holds them, one of the `recipients` must be connected instead.
     async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;
 
     /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received their messages
@@ -156,9 +156,9 @@ pub trait StorePorts {
     /// The store.
     fn store(&self) -> &dyn Store;
 
-    /// Submits changes without waiting. `logged` comes back through [`Engine::write_completed`](crate::Engine::write_completed) when they
-    /// complete, in the order of the calls and ahead of later events. The event's sender waits for that too. Without
-    /// changes it only waits for earlier writes.
+    /// Submits changes to the store without waiting. When they complete, `continuation` is passed to
+    /// [`Engine::write_completed`](crate::Engine::write_completed), in the order of the calls and ahead of later events. The ack to the
+    /// event's sender waits for that too. With no changes, the continuation only waits for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation);
 
     /// The fence for this leader's writes.
@@ -167,7 +167,7 @@ pub trait StorePorts {
     /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
     async fn fence_off(&self, account: &BareJid) -> Result<(), StoreError>;
 
-    /// Leaves the event to a newer leader that the store has seen. This leader sends nothing more for the event.
+    /// Abandons the event because the store has seen a newer leader, which will handle it. This leader sends nothing more for the event.
     fn yield_to_next(&self);
 
     /// The process's cache of the deployment's archive id codec.
@@ -183,7 +183,7 @@ impl dyn Ports + '_ {
         self.route(DeliveryClass::of(&stanza), stanza);
     }
 
-    /// Yields to the next leader if a write was fenced.
+    /// Leaves the event to the next leader if the store rejected a write because a newer leader exists.
     pub(crate) fn yield_if_fenced<T>(&self, outcome: Result<T, StoreError>) -> Result<T, StoreError> {
         if matches!(outcome, Err(StoreError::Fenced)) {
             self.yield_to_next();

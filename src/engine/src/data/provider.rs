@@ -136,7 +136,7 @@ impl Policy {
         self.providers.iter().any(|provider| provider.name() == name)
     }
 
-    /// Whether the stored verifiers alone decide on passwords.
+    /// Whether the host can offer SCRAM: it uses stored passwords, and no external provider checks passwords.
     pub fn allows_scram(&self) -> bool {
         self.has(INTERNAL) && !self.providers.iter().any(Provider::checks_passwords_externally)
     }

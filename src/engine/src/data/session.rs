@@ -85,14 +85,14 @@ pub enum SessionChange {
     RemoveDirected(Jid),
 }
 
-/// Names a module's value in a session. By convention it is the number of the module's XEP.
+/// The key of a value that a module stores in a session's replicated record. By convention it is the number of the module's XEP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Slot(pub u16);
 
 impl Slot {
     /// The slot that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
-    /// Set, with any value, if the session's client can be woken. The session then stays resumable for days.
+    /// Set, with any value, if a push notification can wake the session's client. The session then stays resumable for days.
     pub const HIBERNATES: Slot = Slot(198);
     /// The maximum size of a slot's value. Every router of the shard holds the value for as long as the session lasts.
     pub const BYTES_MAX: usize = 256;

@@ -36,7 +36,7 @@ pub enum StoreError {
     #[error("a newer leader owns the shard")]
     Fenced,
     /// A bug, or unexpected database contents: `internal-server-error`.
-    #[error("the database refuses: {0}")]
+    #[error("the database rejected the request: {0}")]
     Broken(String),
 }
 
@@ -54,9 +54,9 @@ pub struct Verifier {
     pub salt: Vec<u8>,
     /// The iteration count.
     pub iterations: u32,
-    /// StoredKey.
+    /// The SCRAM `StoredKey`, which verifies the client's proof.
     pub stored_key: Secret,
-    /// ServerKey.
+    /// The SCRAM `ServerKey`, which signs the server's final message.
     pub server_key: Secret,
     /// Keys for the password as other clients prepare it, with the same salt and iteration count. Empty for an ASCII password.
     pub alternatives: Vec<Keys>,
@@ -302,7 +302,7 @@ pub trait Store: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// A module's value.
+    /// Reads the value that a module has stored for the account under `key`.
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError>;
 
     /// All module values of an account, in key order.

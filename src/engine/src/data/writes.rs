@@ -29,7 +29,7 @@ pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
 /// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
-/// The continuation of a write, which comes back through [`Engine::write_completed`](crate::Engine::write_completed).
+/// The step to run after a message store write. The router passes it to [`Engine::write_completed`](crate::Engine::write_completed).
 #[derive(Debug)]
 pub struct WriteContinuation {
     /// The write's number from [`MessageStoreCache::begin_write`].
@@ -198,7 +198,7 @@ impl MessageStoreCache {
         self.loaded.is_some_and(|loaded| loaded.flushed_pair == Some(pair))
     }
 
-    /// Sets or clears the one pair that [`MessageStoreCache::is_flushed`] remembers.
+    /// Sets or clears the one pair that [`MessageStoreCache::is_known_without_offline`] remembers.
     pub(crate) fn set_flushed(&mut self, pair: Option<KeyHash>) {
         if let Some(loaded) = &mut self.loaded {
             loaded.flushed_pair = pair;
@@ -215,13 +215,13 @@ impl MessageStoreCache {
         self.is_within_share(WRITES_MAX, party)
     }
 
-    /// Whether a sender's party may queue another stanza behind the pending writes.
+    /// Whether a sender's account or remote domain may queue another stanza behind the pending writes.
     pub(crate) fn has_queue_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_share(4 * WRITES_MAX, party)
     }
 
-    /// Whether a party is within its fair share. The total capacity is twice `share`, and a party may use half of the capacity that the
-    /// other parties leave free.
+    /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total capacity is twice `quota`,
+    /// and a party may use half of the capacity that the other parties leave free.
     fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let total = self.pending.len();
         total < share

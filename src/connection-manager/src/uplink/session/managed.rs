@@ -136,8 +136,8 @@ impl Session {
 }
 
 impl State {
-    /// Enables stream management. A resumable client gets its confirmation only once the router knows of it. Until then all other output
-    /// is held, so that both sides count from the same position.
+    /// Enables stream management. A resumable client gets `<enabled/>` only once the router has recorded the session as resumable. Until
+    /// then all other output is buffered, so that both sides count from the same position.
     fn enable(
         &mut self,
         session: &Arc<Session>,
@@ -195,7 +195,7 @@ impl State {
             && management.is_some_and(|management| management.resumable_for().is_some())
     }
 
-    /// Whether unacked stanzas remain to be restored to a router.
+    /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.
     pub(super) fn is_restoring(&self) -> bool {
         self.management.as_ref().is_some_and(|management| management.is_restoring())
     }

@@ -89,14 +89,14 @@ enum Activity {
 /// The session's attachment to its shard's leader.
 #[derive(Debug, Default)]
 pub(super) enum Attachment {
-    /// No leader is known or linked. Frames wait.
+    /// No leader is known or linked. The client's frames stay queued.
     #[default]
     Detached,
-    /// To be announced to this term's leader as soon as this link has capacity.
+    /// The session will be announced to this term's leader as soon as this link has capacity.
     ToAnnounce(Box<(Arc<RouterLink>, Term)>),
-    /// Announced to that leader. Frames wait for its answer.
+    /// The session has been announced to this term's leader. The client's frames stay queued until the leader answers.
     Announced(Box<(Arc<RouterLink>, Term)>),
-    /// Frames go over this link.
+    /// The leader knows the session, and frames are exchanged over this link.
     Attached(Arc<RouterLink>),
 }
 
@@ -126,7 +126,7 @@ enum Phase {
     Live,
     /// The connection is lost. The client can resume the session at this or any other manager.
     Detached {
-        /// Whether the router that leads its shard has been told.
+        /// Whether the manager has reported the lost connection to the shard's leader.
         is_reported: bool,
     },
     /// The connection has ended, but the router has not accepted the end yet.
@@ -173,7 +173,7 @@ pub(crate) struct QueueSizes {
     pub(crate) outgoing_bytes: usize,
     /// The stanzas in those bytes.
     pub(crate) outgoing_stanzas: usize,
-    /// Detached sessions.
+    /// 1 for a detached session and otherwise 0, so that the sum counts detached sessions.
     pub(crate) detached: usize,
 }
 
@@ -279,8 +279,8 @@ impl Session {
 
     /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
     ///
-    /// Only the router that the session is attached to counts. A new leader continues after the accepted position in the announcement, so
-    /// a late acceptance from an earlier leader would leave a gap in the new leader's input.
+    /// Only an acceptance from the router that the session is attached to counts. A new leader continues after the accepted position in the
+    /// announcement, so a late acceptance from an earlier leader would leave a gap in the new leader's input.
     pub(super) fn accept(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -553,7 +553,8 @@ impl State {
         self.end_with(reason, error);
     }
 
-    /// Sends pending frames to the router while the link has capacity. A full link resumes the session later.
+    /// Sends pending frames to the router while the link has capacity. If the link is full, it calls the session again once it has
+    /// capacity.
     fn pump(&mut self, session: &Arc<Session>) {
         let Some(link) = self.attachment.link().cloned() else { return };
         while self.has_frame() {

@@ -1,7 +1,7 @@
 //! BOSH (XEP-0124, XEP-0206). A session is a task that turns requests into the byte stream of an ordinary client connection.
 //!
-//! A session id begins with the incarnation of its manager. Any other manager relays the request there, so a load balancer needs no
-//! sticky sessions.
+//! A session id begins with the random process id (incarnation) of its manager. Any other manager relays the request there, so a load
+//! balancer needs no sticky sessions.
 
 mod body;
 mod reading;
@@ -146,7 +146,7 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     response
 }
 
-/// The manager that a session id names, unless it is this one.
+/// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
 fn other_manager(web: &Web, sid: &str) -> Option<u64> {
     let manager = u64::from_str_radix(sid.get(..MANAGER_DIGITS)?, 16).ok();
     manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER].contains(manager))

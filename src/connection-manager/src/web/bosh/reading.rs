@@ -1,4 +1,5 @@
-//! Reads a request's body within a budget (T2). It may be as large as a stanza only if its session has logged in.
+//! Reads a BOSH request's body, subject to size limits and memory quotas (T2). The body may reach the full stanza size limit only if its
+//! session has logged in.
 
 use std::net::IpAddr;
 
@@ -16,9 +17,9 @@ const WRAPPER_BYTES_BEFORE_LOGIN: usize = 4 * 1024;
 const WRAPPER_BYTES_AFTER_LOGIN: usize = 16 * 1024;
 
 pub(super) enum Refusal {
-    /// The session ends.
+    /// The client gets this terminal binding condition, which ends its BOSH session.
     Terminal(Condition),
-    /// The client may repeat the request.
+    /// The client gets this HTTP error, and may repeat the request.
     Http(HttpError),
 }
 
@@ -33,7 +34,7 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
     );
     let over_quota =
-        |scope| Refusal::Http(web.over_quota(format!("Too many requests of this {scope} are incomplete.")));
+        |scope| Refusal::Http(web.over_quota(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > large as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));

@@ -77,7 +77,7 @@ pub(super) struct Session {
     /// The id of the last response that the client has acked. `None` if the client does not send acks.
     acked: Option<u64>,
     inactivity: Duration,
-    /// Elements for the client.
+    /// The serialized elements to send in the next response.
     output: Vec<u8>,
     /// Why the session ends, once the stream has an error or has ended.
     condition: Option<Condition>,
@@ -87,7 +87,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// Begins with the session creation request, which is held until the stream has sent its features.
+    /// Creates a session from its creation request, which is answered once the XMPP stream has sent its features.
     pub(super) fn new(sid: &str, body: &Body, reply: Reply, now: Instant) -> Self {
         // §12: a polling session holds no request.
         let hold = body.number("hold").unwrap_or(1).min(1);
@@ -132,7 +132,7 @@ impl Session {
         self.is_finished && self.input.is_empty()
     }
 
-    /// Whether to read from the stream.
+    /// Whether the session can buffer more output from the XMPP stream.
     pub(super) fn has_capacity(&self) -> bool {
         !self.has_stream_ended && self.output.len() < OUTPUT_BYTES_MAX
     }

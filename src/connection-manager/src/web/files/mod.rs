@@ -29,7 +29,7 @@ const NAMESPACE: &str = "urn:vesta:upload";
 /// How long a client or the storage may make no progress.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The opened storage.
+/// The open object store for uploaded files, with its settings.
 #[derive(Debug)]
 pub(crate) struct Files {
     store: Arc<dyn ObjectStore>,

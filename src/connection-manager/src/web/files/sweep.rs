@@ -1,4 +1,5 @@
-//! Deletes the objects that have no record: their file has expired, its account is removed, or its upload was not completed.
+//! Deletes stored files for which the routers have no metadata record: the file has expired, its account was removed, or its upload was not
+//! completed.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use super::{Files, NAMESPACE, SUBDOMAIN};
 use crate::shared_state::SharedState;
 use crate::web::Web;
 
-/// How often each manager tries to take the lease.
+/// How often each manager tries to acquire the lease that lets one manager run the sweep.
 const LEASE_INTERVAL: Duration = Duration::from_secs(60);
 
 type Error = Box<dyn std::error::Error + Send + Sync>;

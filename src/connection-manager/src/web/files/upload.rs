@@ -1,4 +1,4 @@
-//! `PUT`: claims the slot, streams the body to the storage, and reports the outcome.
+//! Handles uploads (`PUT`): claims the upload slot, streams the body to the storage, and reports the outcome to the router.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::web::{HttpError, Request, Web};
 const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
 
 pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, HttpError> {
-    // In a task, so that the slot is released even if the client disconnects.
+    // Run the upload in its own task, so that the upload slot is released even if the client disconnects.
     let (sender, outcome) = oneshot::channel();
     let task = web.clone();
     web.spawn(async move {
@@ -43,7 +43,7 @@ async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
     let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
     let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
         let text = format!(
-            "An account can have {UPLOADS_PER_ACCOUNT} uploads in progress, and fewer while the server is busy."
+            "Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load)."
         );
         return Err(web.over_quota(text));
     };
@@ -93,7 +93,7 @@ async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) 
         let Some(bytes) = frame.data_ref() else { continue };
         missing = missing.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
         counter.inc_by(bytes.len() as u64);
-        // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
+        // `write_all` copies the bytes. Keeping the frame instead could keep a whole receive buffer alive for a few bytes.
         writer.write_all(bytes).await.map_err(storage_failure)?;
     }
 }
