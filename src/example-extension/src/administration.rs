@@ -1,4 +1,4 @@
-//! The module's command, its periodic job, and its part of an export.
+//! Declares the example module's admin command, periodic job and personal data export.
 
 use std::time::Duration;
 

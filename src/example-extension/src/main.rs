@@ -19,7 +19,7 @@ use vesta_server::extension::{Metrics, MiMalloc, async_trait};
 use vesta_server::{Builder, Extension};
 
 const NAMESPACE: &str = "urn:example:brevity";
-/// The key of an account's last refused text.
+/// The store key under which an account's last refused message is saved as a draft.
 const DRAFT: &str = "brevity:draft";
 
 #[global_allocator]

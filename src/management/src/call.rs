@@ -11,7 +11,7 @@ use crate::Database;
 use crate::error::{ErrorKind, Result, invalid, missing};
 use crate::types::Properties;
 
-/// The router that runs a handler, and its caller.
+/// A handler's interface to the router that runs it, including the identity of the caller.
 #[async_trait]
 pub trait Server: Send + Sync {
     /// The virtual hosts and their modules.
@@ -74,7 +74,7 @@ impl Call {
         Ok(engine.services_of(host, module).filter_map(|domain| BareJid::parse(domain).ok()).collect())
     }
 
-    /// The first of [`Call::services`].
+    /// A module's main service at a virtual host: the first of [`Call::services`]. Fails if the module is disabled.
     pub fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
         self.services(module, domain)?.into_iter().next().ok_or_else(|| {
             let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
@@ -96,7 +96,7 @@ impl Call {
     /// Replaces the administrators' notes on an account or entity.
     pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
         if let Some(malformed) = properties.properties.iter().find(|property| !property.contains('=')) {
-            return Err(invalid(format!("{malformed:?} is not written KEY=VALUE")));
+            return Err(invalid(format!("{malformed:?} is not in the form KEY=VALUE")));
         }
         Ok(self.database().put_properties(owner, &serde_json::json!(properties).to_string()).await?)
     }

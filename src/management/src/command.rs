@@ -1,4 +1,4 @@
-//! Commands. Each becomes a subcommand of `vesta ctl`, a REST route and a form in the console.
+//! Declares administration commands. Each becomes a subcommand of `vesta ctl`, a REST route and a form in the console.
 //!
 //! A command belongs to the virtual host that its input names in a field `domain`, `account` or `room`. Without such a field it concerns
 //! the whole deployment, and a role that is limited to one domain may not run it.
@@ -16,7 +16,7 @@ use crate::{Call, Declarations, Role};
 /// A command's input.
 pub type Input = Map<String, Value>;
 
-/// A command's function, with JSON in place of its types.
+/// A type-erased command handler, whose input and output are JSON.
 pub type Handler<C> = Box<dyn Fn(C, Input) -> BoxFuture<'static, Result<Value>> + Send + Sync>;
 
 /// A command's effect on the server.
@@ -35,7 +35,7 @@ pub enum Effect {
 /// A declared command, whose handler takes a context `C` along with its input.
 #[non_exhaustive]
 pub struct DeclaredCommand<C> {
-    /// `subject.verb`, which are also its words in `vesta ctl`.
+    /// The command's name as `subject.verb`. On the command line it is `vesta ctl subject verb`.
     pub name: &'static str,
     /// The HTTP method, and the path below `/api/v1`.
     pub route: &'static str,

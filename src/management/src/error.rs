@@ -26,12 +26,12 @@ pub enum ErrorKind {
     Unavailable,
 }
 
-/// A failure, with a sentence for the person who caused it.
+/// A failed command, with an explanation for the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Error {
-    /// Its kind.
+    /// The category of the failure.
     pub kind: ErrorKind,
-    /// The cause.
+    /// The human-readable explanation.
     pub detail: String,
 }
 

@@ -1,4 +1,4 @@
-//! Periodic jobs.
+//! Lets modules declare jobs that run periodically for each virtual host.
 
 use std::time::Duration;
 

@@ -61,7 +61,7 @@ impl Paging {
         self.cursor.as_deref().unwrap_or_default()
     }
 
-    /// The cursor of a list that is ordered by a descending number.
+    /// The cursor as a number, for a list that is sorted by a descending number. `u64::MAX` on the first page.
     pub fn start_number(&self) -> Result<u64> {
         self.numeric_cursor().map(|number| number.unwrap_or(u64::MAX))
     }

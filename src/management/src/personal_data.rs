@@ -41,9 +41,9 @@ pub trait PersonalData: Send + Sync {
 pub enum ExportPart {
     /// The account belongs to a group, room or node.
     Membership {
-        /// `group`, for example.
+        /// The kind of entity, such as `group`.
         kind: &'static str,
-        /// The entity.
+        /// The address of the group, room or node.
         entity: String,
         /// The stored details of the membership.
         details: Option<Element>,
@@ -57,7 +57,7 @@ pub enum ExportPart {
     },
     /// A file in the file storage.
     File {
-        /// The segments of its object's name.
+        /// The path segments of the file's name in the object store.
         object: Vec<String>,
         /// The name that the user gave it, without path separators.
         name: String,
@@ -70,7 +70,7 @@ pub enum ExportPart {
 pub struct Export(mpsc::Sender<ExportPart>);
 
 impl Export {
-    /// Waits until the part can be written.
+    /// Adds a part to the export. Waits while the export's buffer is full.
     pub async fn add(&mut self, part: ExportPart) -> Result<()> {
         self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.with_detail("the export was cancelled"))
     }
@@ -116,7 +116,7 @@ impl Declarations {
 pub struct Erasure {
     /// The erased account.
     pub account: BareJid,
-    /// Other accounts, rooms and nodes keep the account's messages and items.
+    /// Whether other accounts, rooms and nodes keep the erased account's messages and items.
     pub keep_conversations: bool,
     /// The number of deleted files.
     pub files: usize,

@@ -1,7 +1,7 @@
 //! Typed requests from a module's command to its instance on the shard that owns the subject.
 //!
-//! A request runs among the other events of its account or entity, so its handler can read and write without a lock. It travels as JSON
-//! inside an IQ.
+//! A request is serialized with the other events of its account or entity, so its handler can read and write without a lock. It travels as
+//! JSON inside an IQ.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::error::{ErrorKind, Result};
 
 /// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields need defaults.
 pub trait Request: Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// A URI that no other request has.
+    /// A unique URI that identifies the request type.
     const NAME: &'static str;
 
     /// The type of the response.

@@ -1,4 +1,4 @@
-//! The permission that a command needs.
+//! The administrator roles, which decide who may run a command.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

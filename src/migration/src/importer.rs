@@ -39,9 +39,9 @@ pub struct Host {
 
 /// Reports the progress of an import or export.
 pub trait Progress {
-    /// Sets the total, in any unit.
+    /// Sets the total amount of work, in any unit.
     fn begin(&self, total: u64);
-    /// Adds to the part that is done.
+    /// Adds `amount` to the completed work.
     fn advance(&self, amount: u64);
 }
 
@@ -55,7 +55,7 @@ pub struct Options {
     pub overwrite: bool,
     /// The virtual hosts by domain.
     pub hosts: BTreeMap<String, Host>,
-    /// The services of a host that is added.
+    /// The services for any virtual host that the import has to add.
     pub new_host: Host,
     /// SCRAM iterations for plaintext passwords.
     pub iterations: u32,
@@ -67,9 +67,9 @@ pub struct Options {
 enum AccountState {
     Exists,
     BeingRemoved,
-    /// Left by an interrupted run of this import, which gave it this time of creation.
+    /// An interrupted run of this import created the account, with this creation time.
     Unfinished(Timestamp),
-    /// Left by an interrupted import of another source.
+    /// An interrupted import from another source created the account.
     UnfinishedByOther,
     /// This import is writing the account.
     Importing,
@@ -157,7 +157,7 @@ impl Importer {
     pub(crate) fn create(&mut self, kind: &'static str, jid: &BareJid, name: &str, created: Timestamp) -> Result<bool> {
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
-            Some(AccountState::Importing | AccountState::Skipped) => Some("the input has it more than once"),
+            Some(AccountState::Importing | AccountState::Skipped) => Some("duplicate entry in the input"),
             Some(AccountState::BeingRemoved) => {
                 Some("its removal is not complete; run the import again in a few minutes")
             }
@@ -348,7 +348,7 @@ impl Importer {
         self.save_settings()?;
         let Some((sender, _)) = &self.writer_thread else { return Ok(()) };
         batch.extend(derive_credentials(&passwords, self.options.iterations));
-        // The writer ends early only with an error.
+        // Sending fails only if the writer thread has stopped with an error, so join the thread to get that error.
         if sender.send(batch).is_err() { self.join_writer().map(drop) } else { Ok(()) }
     }
 

@@ -36,8 +36,8 @@ pub enum AdminCommand {
         /// The resourcepart; `None` for all.
         resource: Option<String>,
     },
-    /// Sends an administrative IQ to an account, a host, or a service's entity such as a room. For an entity, the request has the service's
-    /// own authority ([`Service::administer`](crate::service::Service::administer)).
+    /// Sends an administrative IQ to an account, a host, or a service's entity such as a room. For an entity, the request has the
+    /// privileges of the service itself ([`Service::administer`](crate::service::Service::administer)).
     Ask {
         /// Whether the request is a `set` rather than a `get`.
         is_set: bool,
@@ -67,7 +67,7 @@ pub enum AdminError {
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The cluster cannot commit the change for now.
+    /// The cluster is temporarily unable to commit the change, so its outcome is unknown.
     #[error(transparent)]
     Undecided(#[from] crate::data::ports::OutcomeUnknown),
 }

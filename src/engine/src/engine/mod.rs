@@ -129,9 +129,8 @@ impl Engine {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
-    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or a
-    /// peer's queue.
-    /// `None` if there is no route.
+    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or the
+    /// outgoing queue for a remote server. `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
         match self.deployment.routes.kind(to.domain())? {
@@ -228,8 +227,7 @@ impl Engine {
         }
     }
 
-    /// Whether a broadcast may be delivered directly to an account's session, without an event, because the account's filters are known to
-    /// allow it.
+    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without an account event.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         !self.deployment.has_filters
             || account.is_some_and(|it| it.rules.is_some() && it.rules_allow(Direction::Inbound, stanza))
@@ -268,7 +266,7 @@ impl Engine {
         presence::refresh(&mut context, session).await;
     }
 
-    /// Routes a stanza that a client never acked by RFC 6121 §8 again, excluding that session. Such stanzas arrive in order.
+    /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas' original order.
     pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         dispatch::undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
@@ -334,8 +332,8 @@ impl Engine {
             .await
     }
 
-    /// Decides whether an authenticated stream may resume a session. This needs no account event, because a later revocation ends that
-    /// session.
+    /// Decides whether an authenticated stream may resume a session. The check can run outside the account's event queue, because a later
+    /// revocation ends the session anyway.
     ///
     /// # Errors
     /// As [`Engine::check_bind`].

@@ -19,7 +19,7 @@ use crate::store::{
     StoredRoster, Verifier,
 };
 
-/// Durable data in memory.
+/// A [`Store`] for tests that keeps all data in memory.
 #[derive(Default)]
 pub struct MemoryStore {
     data: Mutex<Data>,
@@ -35,7 +35,7 @@ struct Data {
     pending_removals: BTreeSet<BareJid>,
     secrets: HashMap<String, Secret>,
     generation: u64,
-    /// The newest generation and term that has written for each shard.
+    /// For each shard, the newest fence (generation, term) that a write has used.
     fences: HashMap<u32, (u64, u64)>,
     is_unavailable: bool,
     is_holding_writes: bool,
@@ -90,7 +90,7 @@ impl MemoryStore {
         std::mem::take(&mut self.lock().calls)
     }
 
-    /// While `full` is set, submitted writes fail immediately instead of queueing behind the held ones.
+    /// While `full` is set, submitted writes fail immediately instead of queueing behind the paused ones ([`MemoryStore::hold`]).
     pub fn set_full(&self, full: bool) {
         self.lock().is_full = full;
     }
@@ -117,7 +117,7 @@ impl MemoryStore {
         self.lock().bug = Some(bug);
     }
 
-    /// Discards the matching held writes without reporting a result, as if their writer had died.
+    /// Discards the matching paused writes without reporting a result, as if their writer had died.
     pub fn discard_held_writes(&self, is_lost: impl Fn(Fence) -> bool) {
         let (lost, held) =
             std::mem::take(&mut self.lock().held).into_iter().partition(|it: &HeldWrite| is_lost(it.fence));
@@ -126,18 +126,18 @@ impl MemoryStore {
         drop::<VecDeque<_>>(lost);
     }
 
-    /// Holds all writes submitted from now on.
+    /// Pauses all writes submitted from now on: they stay queued until the test releases them.
     pub fn hold(&self) {
         self.lock().is_holding_writes = true;
     }
 
-    /// Stops holding writes, and completes the held ones in order.
+    /// Stops pausing writes, and completes the paused ones in order.
     pub fn release(&self) {
         self.lock().is_holding_writes = false;
         while self.complete_next() {}
     }
 
-    /// Commits the next held write without reporting its result. Returns `false` if all are committed.
+    /// Commits the next paused write without reporting its result. Returns `false` if all are committed.
     pub fn commit_next(&self) -> bool {
         let next = {
             let mut data = self.lock();
@@ -153,7 +153,7 @@ impl MemoryStore {
         true
     }
 
-    /// Reports the result of the oldest held write, committing it first if necessary. Returns `false` if none is held.
+    /// Reports the result of the oldest paused write, committing it first if necessary. Returns `false` if there is none.
     pub fn complete_next(&self) -> bool {
         if self.lock().held.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
@@ -199,7 +199,7 @@ impl MemoryStore {
     fn begin_call(&self, call: &'static str) -> Result<MutexGuard<'_, Data>, StoreError> {
         let mut data = self.lock();
         data.calls.push(call);
-        if data.is_unavailable { Err(StoreError::Unavailable("made to fail".into())) } else { Ok(data) }
+        if data.is_unavailable { Err(StoreError::Unavailable("simulated outage".into())) } else { Ok(data) }
     }
 }
 
@@ -418,7 +418,7 @@ impl Store for MemoryStore {
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
         let data = self.lock();
         if data.is_unavailable {
-            return Err(StoreError::Unavailable("made to fail".into()));
+            return Err(StoreError::Unavailable("simulated outage".into()));
         }
         // Routers poll this, so it is not among the calls that `take_calls` returns.
         let rest = data.pending_removals.iter().filter(|account| after.is_none_or(|after| *account > after));
@@ -578,7 +578,7 @@ impl Store for MemoryStore {
         Ok(found.take(limit as usize).collect())
     }
 
-    /// Commits all held writes before this one.
+    /// Commits all paused writes first, then this one.
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
         self.simulate_latency().await;
         while self.commit_next() {}
@@ -597,7 +597,7 @@ impl Store for MemoryStore {
         let mut data = self.lock();
         if data.is_full {
             drop(data);
-            return done(Err(StoreError::Unavailable("made to be full".into())));
+            return done(Err(StoreError::Unavailable("simulated full write queue".into())));
         }
         if data.is_holding_writes || !data.held.is_empty() {
             if data.bug == Some(Bug::Hasty) {

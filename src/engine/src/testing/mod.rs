@@ -1,4 +1,5 @@
-//! An in-memory world of accounts for transcript tests, which state who sends what, who receives what, and who receives nothing.
+//! An in-memory test environment, the [`World`], for transcript tests, which state who sends what, who receives what, and who receives
+//! nothing.
 //!
 //! ```
 //! use vesta_engine::testing::World;

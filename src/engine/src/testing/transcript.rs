@@ -21,7 +21,7 @@ pub(super) fn parse_stanza(xml: &str) -> Envelope {
 pub(super) fn matches(stanza: &Envelope, expected: &str) -> bool {
     let expected = Element::parse(with_namespace(expected).as_bytes())
         .unwrap_or_else(|error| panic!("the transcript's expectation can't be read: {error}\n{expected}"));
-    let mut actual = stanza.to_element().expect("what the engine sends can be read");
+    let mut actual = stanza.to_element().expect("the engine sends valid XML");
     if expected.attribute("to").is_none() {
         actual.set("to", "*");
         return elements_match(&actual, &expected.with("to", "*"));

@@ -1,4 +1,4 @@
-//! The test world and its actors.
+//! The simulated server for transcript tests ([`World`]), and its simulated clients ([`Actor`]).
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -29,12 +29,12 @@ const HOSTS: [&str; 2] = ["example.com", "example.net"];
 /// An upper bound on the events that one stanza can cause.
 const EVENTS_MAX: usize = 10_000;
 
-/// Accounts of `example.com` and `example.net`, with the stanzas between them.
+/// A simulated server that hosts `example.com` and `example.net` in memory, and routes stanzas between their accounts.
 pub struct World {
     ports: WorldPorts,
 }
 
-/// A connected resource.
+/// A simulated client with a bound resource.
 #[derive(Clone, Copy)]
 pub struct Actor<'w> {
     world: &'w World,
@@ -62,7 +62,7 @@ impl World {
         Self { ports }
     }
 
-    /// How often a module has counted an event, named as `module event`.
+    /// The value of a module's event counter. `name` has the form `module event`.
     pub fn count(&self, name: &str) -> u64 {
         self.ports.state().counts.get(name).copied().unwrap_or_default()
     }
@@ -207,24 +207,24 @@ impl World {
     /// Drops the engine's caches of every account, as after a leader change on all shards.
     pub fn forget_caches(&self) {
         self.ports.accounts().clear();
-        // Two rotations empty the deduplication window.
+        // The deduplication table keeps two windows, so rotating it twice clears it.
         self.ports.recent.rotate();
         self.ports.recent.rotate();
         self.ports.state().bound.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
     }
 
-    /// Holds all store writes from now on, so that none becomes durable.
+    /// Pauses all store writes from now on, so that none becomes durable.
     pub fn hold_store(&self) {
         self.store().hold();
     }
 
-    /// Makes the held writes durable in order, and processes the resulting events.
+    /// Makes the paused writes durable in order, and processes the resulting events.
     pub fn release_store(&self) {
         self.store().release();
         self.run_until_idle();
     }
 
-    /// Makes the oldest held write durable, and processes the resulting events. Returns `false` if none is held.
+    /// Makes the oldest paused write durable, and processes the resulting events. Returns `false` if there is none.
     pub fn release_next(&self) -> bool {
         let was_held = self.store().complete_next();
         self.run_until_idle();
@@ -247,7 +247,8 @@ impl World {
         self.ports.state().has_slow_clients = true;
     }
 
-    /// From now on new entries get opaque archive ids, as in a server. By default they are plain, so that tests can spell them out.
+    /// From now on new entries get opaque archive ids, as in a server. By default the ids are predictable, so that tests can write them as
+    /// literals.
     pub fn use_opaque_ids(&self) {
         self.ports.state().opaque_ids = true;
     }
@@ -407,7 +408,7 @@ impl Actor<'_> {
 
     #[track_caller]
     fn sends_frame(&self, stanza: Envelope) {
-        let session = self.session().expect("the session is still there");
+        let session = self.session().expect("the session has not ended");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
         let frame = self.world.ports.state().frames_sent;
         self.world.ports.state().ingress = Some(DedupHash::ingress(1, 0, self.key.number, frame, 0));

@@ -28,11 +28,11 @@ pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
 
 /// A bound session, with the received stanzas that the test has not checked yet.
 pub(super) struct BoundSession {
-    /// The highest [`Envelope::logged`] that the session has received.
+    /// The highest message store id among the messages that the session has received.
     pub(super) last_stored_id: u64,
     /// The value of `last_stored_id` at the last leader change.
     pub(super) stored_id_at_leader_change: u64,
-    /// The per-room high-water marks.
+    /// For each room, the id of the newest message that the session has received.
     pub(super) high_water_marks: BTreeMap<BareJid, u64>,
     pub(super) session: Arc<Session>,
     pub(super) inbox: VecDeque<Envelope>,

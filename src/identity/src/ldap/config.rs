@@ -140,7 +140,7 @@ impl Config {
     /// Checks the values.
     ///
     /// # Errors
-    /// The first wrong key, and what it should be.
+    /// A message that names the first invalid key and the value that it needs.
     pub fn validate(&self) -> Result<(), String> {
         let is_server = |text: &String| {
             url::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "ldap" | "ldaps") && url.has_host())

@@ -46,7 +46,7 @@ fn is_disabled(entry: &SearchEntry) -> bool {
 }
 
 impl Ldap {
-    /// The attributes that [`Ldap::users_in`] needs.
+    /// The attributes that [`Ldap::users_from_entry`] needs.
     pub(super) fn user_attributes(&self) -> Vec<String> {
         let profile =
             self.config.vcard.fields().flat_map(|(_, attributes)| attributes).chain([&self.config.username_attribute]);

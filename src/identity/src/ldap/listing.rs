@@ -11,7 +11,7 @@ use super::entry::values;
 use super::pool::Purpose;
 use super::{Ldap, User};
 
-/// The most entries of one listing (P7).
+/// The maximum number of entries that one directory listing reads, which bounds its memory use (P7).
 const ENTRIES_MAX: usize = 1_000_000;
 
 /// The users and groups that were read from the directory.
@@ -86,7 +86,7 @@ impl Ldap {
     /// Reads the whole directory. An incomplete listing is an error, because a missing user would be taken for a removed one.
     ///
     /// # Errors
-    /// No server has answered in full.
+    /// No server returned a complete listing.
     pub async fn list(&self) -> Result<Listing, String> {
         self.pool.run(Purpose::Search, |ldap| self.read(ldap)).await
     }
@@ -177,7 +177,7 @@ impl Ldap {
     }
 }
 
-/// The end of an entry's range of members, and its values.
+/// Finds an entry's attribute `member;range=START-END`, and returns `END` and the attribute's values.
 fn member_range(entry: &SearchEntry) -> Option<(&str, &[String])> {
     entry
         .attrs

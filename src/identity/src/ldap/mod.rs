@@ -1,5 +1,5 @@
-//! LDAP and Active Directory. A login is one search and one bind, whatever the directory's size. Groups are read only by the
-//! periodic [`Ldap::list`].
+//! Authenticates users against LDAP or Active Directory. A login is one search and one bind, whatever the directory's size. Groups are read
+//! only by the periodic [`Ldap::list`].
 //!
 //! | file | subject |
 //! |---|---|
@@ -98,7 +98,7 @@ impl Ldap {
     async fn check_login(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
         let mut users = self.find_users(account).await?;
         if users.len() > 1 {
-            tracing::warn!(%account, "refused a login, because several directory entries have this user name");
+            tracing::warn!(%account, "login refused: several directory entries have this user name");
         }
         let refusal = if users.is_empty() { Outcome::Unknown } else { Outcome::Rejected };
         let Some(user) = users.pop().filter(|user| users.is_empty() && !user.is_disabled) else {
@@ -166,7 +166,7 @@ impl Ldap {
         let bound = self.bind(&user.dn, &String::from_utf8_lossy(password?.expose())).await;
         steps.record(
             bound.and_then(|is_valid| is_valid.then_some(()).ok_or("the directory has refused the password".into())),
-            |()| "the password is right".into(),
+            |()| "the password is correct".into(),
         )
     }
 }
@@ -183,7 +183,7 @@ impl Authenticator for Ldap {
 
     async fn check_password(&self, account: &BareJid, password: &Secret) -> Outcome {
         self.check_login(account, password).await.unwrap_or_else(|cause| {
-            tracing::debug!(%account, cause, "a login fails temporarily, because the directory is unavailable");
+            tracing::debug!(%account, cause, "a login failed temporarily, because the directory is unavailable");
             Outcome::Unavailable
         })
     }

@@ -14,7 +14,7 @@ use crate::metrics;
 
 /// How long a failed server is skipped. While all servers are skipped, logins fail immediately.
 const BACKOFF: Duration = Duration::from_secs(3);
-/// Older connections are closed. This also returns the traffic to the preferred server.
+/// The maximum age of a pooled connection. Closing old connections also moves traffic back to the preferred server after a failover.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// A pooled connection to one LDAP server.
@@ -41,7 +41,7 @@ pub(super) struct Pool {
     permits: Semaphore,
     /// The idle connections, indexed by [`Purpose`].
     idle: [Mutex<Vec<Connection>>; 2],
-    /// Each server's last failure, until it works again.
+    /// The time and cause of each server's last failure. `None` while the server works.
     failures: Mutex<Vec<Option<(Instant, String)>>>,
 }
 

@@ -1,4 +1,4 @@
-//! The table `[authentication.oidc]`.
+//! Defines and validates the configuration table `[authentication.oidc]`.
 
 use std::path::PathBuf;
 

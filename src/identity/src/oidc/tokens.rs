@@ -16,7 +16,7 @@ impl Oidc {
     /// The claims of a valid access token.
     pub(super) async fn validate(&self, token: &str) -> Result<Value, Failure> {
         if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(refused("the token has characters that no token has"));
+            return Err(refused("the token contains invalid characters"));
         }
         let audiences = if self.config.audiences.is_empty() {
             std::slice::from_ref(&self.config.client_id)
@@ -36,7 +36,7 @@ impl Oidc {
         if let Some(scope) = self.config.required_scope.as_ref().filter(|scope| !has_scope(scope)) {
             return Err(refused(format!("the token lacks the scope {scope:?}")));
         }
-        // Such a token is valid only with a proof of its key (RFC 9449).
+        // A token with a `cnf` claim is valid only with proof of possession of its key (RFC 9449).
         if !claims["cnf"].is_null() {
             return Err(refused("the token is bound to a key, so it is not a bearer token"));
         }
@@ -79,7 +79,7 @@ impl Oidc {
             .map_err(Failure::Unavailable)
     }
 
-    /// Posts a form as this client (RFC 6749 §2.3.1).
+    /// Posts a form to the provider, authenticated with Vesta's client credentials (RFC 6749 §2.3.1).
     pub(super) async fn post(
         &self,
         operation: &'static str,

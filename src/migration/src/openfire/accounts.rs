@@ -48,7 +48,8 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     import_administrators(&mut import.context)
 }
 
-/// Returns whether the account is imported. Like Openfire, it prefers the encrypted password, then the plain one, then the SCRAM keys.
+/// Imports one user, and returns whether the account was created. Like Openfire, it prefers the encrypted password, then the plain one,
+/// then the SCRAM keys.
 fn import_user(
     context: &mut Context<'_>,
     account: &BareJid,
@@ -106,7 +107,7 @@ fn import_user(
     Ok(true)
 }
 
-/// Vesta keeps a user's name and email address in the vCard.
+/// Imports the vCards, and adds each user's name and email address, which Vesta keeps in the vCard.
 fn import_profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>>) -> Result<()> {
     let save = |context: &mut Context<'_>, account: &BareJid, card: Element, email: Option<String>| {
         let card = xml::with_profile(card, context.names.get(account).map(String::as_str), email.as_deref(), false);
@@ -183,12 +184,12 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     }
     let (account, now) = (context.row_account(row)?, context.importer.options.now);
     match (row.time("starttime"), row.time("endtime")) {
-        (_, Ok(end)) if end <= now => return Err("it has ended".into()),
-        (Ok(start), _) if start > now => return Err("it has not begun; use `vesta ctl user lock` then".into()),
+        (_, Ok(end)) if end <= now => return Err("the lockout has expired".into()),
+        (Ok(start), _) if start > now => return Err("the lockout starts in the future; run `vesta ctl user lock` at that time".into()),
         (_, Ok(_)) => context.importer.report.changed(
             "lockouts",
             &account,
-            "it does not end by itself; use `vesta ctl user unlock`",
+            "the lock no longer expires; end it with `vesta ctl user unlock`",
         ),
         _ => {}
     }
@@ -208,7 +209,7 @@ fn import_offline_message(context: &mut Context<'_>, row: &Row<'_>) -> RowResult
     Ok(context.importer.add_changes(&account, [Change::Log(entry)])?)
 }
 
-/// Properties as the administration layer stores them.
+/// Builds the database row for `KEY=VALUE` properties, in the JSON format that the admin commands use.
 pub(super) fn properties_row(properties: &[String]) -> Imported {
     Imported::Properties(serde_json::json!({ "properties": properties }).to_string())
 }

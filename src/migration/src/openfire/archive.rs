@@ -15,7 +15,7 @@ use super::{Context, Import, RowResult};
 use crate::importer::{MessageList, message_entry};
 use crate::{Result, xml};
 
-/// By how much the two tables' times for one room message may differ.
+/// How far a room message's timestamp may differ between Openfire's room log and its message archive.
 const SKEW_MS: u64 = 1_000;
 
 pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Rooms) -> Result<()> {

@@ -1,4 +1,4 @@
-//! Groups. Openfire computes the roster items of shared groups, and so does Vesta.
+//! Imports groups. Their roster items need no import, because Vesta computes them from the groups, as Openfire does.
 
 use std::collections::{BTreeMap, BTreeSet};
 

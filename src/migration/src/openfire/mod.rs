@@ -1,4 +1,4 @@
-//! The import from Openfire.
+//! Imports an Openfire installation's data and settings.
 //!
 //! | file | subject |
 //! |---|---|
@@ -85,7 +85,7 @@ type RowResult<T = ()> = std::result::Result<T, RowError>;
 struct Context<'a> {
     importer: &'a mut Importer,
     domain: String,
-    /// `ofProperty`, decrypted.
+    /// Openfire's settings from the table `ofProperty`, decrypted.
     properties: HashMap<String, String>,
     /// The accounts' full names.
     names: HashMap<BareJid, String>,

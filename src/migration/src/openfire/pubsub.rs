@@ -133,7 +133,7 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
     import.for_each_row("ofpubsubnode", "pubsub nodes", &["serviceid", "nodeid"], |context, row| {
         let (service, name) = (row.text("serviceid"), row.text("nodeid"));
         if !row.flag("leaf") {
-            // Each service has a root collection that Openfire has made.
+            // Openfire creates a root collection for each service, which is skipped without a report.
             return if name.is_empty() || name == service {
                 Ok(())
             } else {

@@ -168,7 +168,7 @@ fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, grou
                     context.importer.report.changed(
                         "room affiliations",
                         subject,
-                        "the group's present members have it, whatever happens to the group",
+                        "granted to the group's current members; later changes to the group have no effect",
                     );
                     (group.members.clone(), None)
                 }

@@ -26,7 +26,7 @@ impl Context<'_> {
         Ok(access)
     }
 
-    /// Caches the credential generation of a login that was just accepted, for the login's verdict and the later bind.
+    /// Caches the credential generation of a login that was just accepted, so that the login's response and the later bind need no query.
     pub(super) fn cache_accepted_login(&self, generation: Generation) {
         self.logins.record_accepted(self.logins.change_count(), self.ports.fence(), &self.account.jid, generation);
     }
@@ -70,6 +70,6 @@ pub(crate) async fn check_bind(
 }
 
 fn store_unavailable_error(error: StoreError) -> StanzaError {
-    tracing::warn!(%error, "cannot check a stream's access, so it gets no session for now; check the database");
+    tracing::warn!(%error, "cannot verify a client's access, so binding or resuming fails temporarily; check the database");
     StanzaError::new(Condition::ResourceConstraint).with_type(ErrorType::Wait).with_text("Try again later.")
 }

@@ -6,7 +6,7 @@
 //! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
 //! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
 //! | `<provision/>` | Creates or updates the account of an external [`Identity`] |
-//! | `<set-provider provider=''>PASSWORD</set-provider>` | Gives the account to another provider. Only `internal` has a password, in base64 |
+//! | `<set-provider provider=''>PASSWORD</set-provider>` | Moves the account to another provider. Only `internal` takes a password (base64) |
 //! | `<disable provider=''/>` | Ends the access of a user whom that provider no longer admits |
 //! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
 //! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
@@ -43,7 +43,7 @@ struct AdminRequestHandler;
 impl IqHandler for AdminRequestHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        // These also work for an account that does not exist.
+        // These two requests also work for an account that does not exist.
         match payload.name() {
             "provision" => {
                 let identity = Identity::from_request(context.account.jid.clone(), &payload);

@@ -21,7 +21,7 @@ use crate::data::store::{Credentials, Verifier};
 
 pub(crate) async fn admit(deployment: &Deployment, context: &mut Context<'_>, verified: Verified) -> Verdict {
     try_admit(deployment, context, verified).await.unwrap_or_else(|error| {
-        tracing::warn!(account = %context.account.jid, %error, "a login fails temporarily; check the database and the directory");
+        tracing::warn!(account = %context.account.jid, %error, "a login failed temporarily; check the database and the directory");
         Verdict::Denied(SaslCondition::TemporaryAuthFailure)
     })
 }
@@ -92,7 +92,7 @@ async fn provision_for_login(
         Ok(()) => None,
         Err(Refusal::Disabled) => Some(SaslCondition::AccountDisabled),
         Err(Refusal::ForeignAccount(reason)) => {
-            tracing::warn!(account = %identity.account, provider = identity.provider, reason, "refused a login, because the account is not this user's; if it is, run `vesta ctl user set-provider`");
+            tracing::warn!(account = %identity.account, provider = identity.provider, reason, "login refused: the account belongs to another identity; if it is the same user, run `vesta ctl user set-provider`");
             context.count("login", "foreign_account", 1);
             Some(SaslCondition::NotAuthorized)
         }

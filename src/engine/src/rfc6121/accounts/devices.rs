@@ -26,7 +26,7 @@ const DEVICES_KEY: &str = "devices";
 const DEVICES_MAX: usize = 32;
 const ROTATION_MS: u64 = 24 * 3600 * 1000;
 
-/// How a session's current stream has logged in. A value that is not known is empty.
+/// The login details of a session's current stream. Unknown values are empty strings.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SessionLogin<'a> {
     /// The SASL mechanism.
@@ -80,7 +80,7 @@ struct StoredToken {
     expires: u64,
     /// The highest replay counter that the token was used with, or 0.
     count: u64,
-    /// The credential generation of the login that the token descends from.
+    /// The credential generation of the login that issued the first token. Rotated tokens keep it.
     generation: Option<Generation>,
 }
 

@@ -16,7 +16,7 @@ use crate::data::roster::RosterItem;
 use crate::data::store::{Change, Grant};
 use crate::rfc6121::roster::saving;
 
-/// The number of holders that one query reads.
+/// The page size of the query for holders: the accounts and entities that store a grant.
 const PAGE_SIZE: u32 = 256;
 
 /// Whether a key names this account as its grantee.
@@ -28,8 +28,8 @@ fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
     hooks.is_some_and(|hooks| hooks.bans.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value)))
 }
 
-/// Revokes all grants to a removed account, in that account's event. It waits only for holders, and a removed account holds no grants, so
-/// two removals cannot deadlock.
+/// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and entities that store grants. A
+/// removed account stores none, so two removals cannot deadlock.
 pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
     let (store, account) = (context.store(), &context.account.jid);
     let mut after = None;
@@ -62,7 +62,7 @@ async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&S
     Ok(ports.yield_if_fenced(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }
 
-/// Revokes the grants of the event's account or entity to the removed `grantee`.
+/// Revokes everything that the current account or entity has granted to the removed account `grantee`.
 pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
     // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {
@@ -108,12 +108,12 @@ mod tests {
 
     fn expect_ready<T>(future: impl Future<Output = Result<T, crate::StoreError>>) -> T {
         match std::pin::pin!(future).poll(&mut std::task::Context::from_waker(std::task::Waker::noop())) {
-            std::task::Poll::Ready(outcome) => outcome.expect("the store answers"),
-            std::task::Poll::Pending => panic!("the store waits"),
+            std::task::Poll::Ready(outcome) => outcome.expect("the store call succeeds"),
+            std::task::Poll::Pending => panic!("the store call is not ready immediately"),
         }
     }
 
-    /// No module is loaded, so none can have declared these values.
+    /// The test loads no modules, so the engine alone must recognize and revoke the grant.
     #[test]
     fn unknown_modules_grant_is_revoked_before_account_name_is_reused() {
         let world = World::new(Vec::new());

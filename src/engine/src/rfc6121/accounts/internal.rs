@@ -72,7 +72,7 @@ async fn try_answer(
         Question::Salt { account, hash } => {
             let moment = deployment.logins.change_count();
             let found = find_verifier(deployment, &account, hash, ports).await?;
-            // The client may then try its next mechanism.
+            // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries its next mechanism.
             if has_partial_verifiers(deployment, &account)
                 && find_plain_verifier(deployment, &account, ports).await?.1.is_genuine()
                 && !found.is_genuine()
@@ -119,7 +119,8 @@ pub(super) fn has_partial_verifiers(deployment: &Deployment, account: &BareJid) 
     deployment.login_policy(account.domain()).is_some_and(|policy| policy.partial_verifiers)
 }
 
-/// The verifier that a PLAIN password is compared with. Every account of a host takes the same number of reads.
+/// The verifier that a PLAIN password is compared with. The lookup takes the same number of reads for every account of a host, so timing
+/// reveals nothing.
 async fn find_plain_verifier(
     deployment: &Deployment,
     account: &BareJid,
@@ -183,7 +184,7 @@ mod tests {
     fn world() -> World {
         let world = World::new(Vec::new());
         let create = AdminCommand::Create { password: Secret::from("pencil") };
-        world.administer("juliet@example.com", create).expect("made");
+        world.administer("juliet@example.com", create).expect("the account is created");
         world
     }
 
@@ -233,7 +234,7 @@ mod tests {
     fn a_password_works_however_the_client_prepares_it() {
         let world = world();
         let (account, typed) = ("juliet@example.com", "5\u{b5}m-cafe\u{301}");
-        world.administer(account, AdminCommand::SetPassword { password: Secret::from(typed) }).expect("changed");
+        world.administer(account, AdminCommand::SetPassword { password: Secret::from(typed) }).expect("the password is changed");
         let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
         for form in [typed, opaque_string, saslprep] {
             for hash in HASHES {
@@ -255,7 +256,7 @@ mod tests {
         for unknown in ["nobody@example.com", "nobody@example.net", "juliet@nowhere.example"] {
             for hash in HASHES {
                 let (decoy, iterations) = salt(&world, unknown, hash);
-                assert_eq!((decoy.clone(), iterations), salt(&world, unknown, hash), "the same at each try");
+                assert_eq!((decoy.clone(), iterations), salt(&world, unknown, hash), "the decoy salt is the same on every attempt");
                 let (genuine, genuine_iterations) = salt(&world, known, hash);
                 assert_eq!((decoy.len(), iterations), (genuine.len(), genuine_iterations));
                 salts.push(decoy);
@@ -287,7 +288,7 @@ mod tests {
 
         let (salt, iterations) = salt(&world, juliet, Hash::Sha1);
         let password = AdminCommand::SetPassword { password: Secret::from("crayon") };
-        world.administer(juliet, password).expect("changed");
+        world.administer(juliet, password).expect("the password is changed");
         let salted = scram::salted_password(Hash::Sha1, &Secret::from("pencil"), &salt, iterations);
         let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
         let proof = Secret::new(scram::client_proof(Hash::Sha1, &salted, &auth_message));

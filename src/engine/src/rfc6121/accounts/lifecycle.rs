@@ -96,7 +96,7 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     }
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
-    // The removal stays pending in any case: a stanza of the account may still be on its way to a room.
+    // The removal stays marked as pending even if this succeeds, because a stanza from the account may still be in flight to a room.
     if let Err(error) = notify_services(context).await {
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
@@ -111,7 +111,7 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
     if !ports.store().is_removal_pending(&context.account.jid).await? {
         return Ok(());
     }
-    // A router of an older release may have registered the name again.
+    // A router that runs an older release may have created a new account with this name.
     let is_name_unused = !context.account.exists(ports).await?;
     if is_name_unused {
         end_other_sessions(context, removed_error).await;
@@ -134,7 +134,7 @@ fn removed_error() -> StreamError {
     StreamError::new(StreamCondition::NotAuthorized).with_text("the account has been removed")
 }
 
-/// Ends one session of the account, or all. `false`: it has no session with that resource.
+/// Ends the account's session with `resource`, or all its sessions. Returns `false` if no session has that resource.
 pub(crate) async fn close_sessions(context: &Context<'_>, resource: Option<&str>) -> bool {
     let sessions = context.sessions();
     let targets = sessions.iter().filter(|session| resource.is_none_or(|resource| session.jid.resource() == resource));
@@ -147,7 +147,7 @@ pub(crate) async fn close_sessions(context: &Context<'_>, resource: Option<&str>
     found
 }
 
-/// Ends all sessions of the account except this event's own.
+/// Ends all sessions of the account except the one that caused the current event.
 pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -> StreamError) {
     let own = context.session.map(|session| session.key);
     for session in context.sessions().iter().filter(|session| Some(session.key) != own) {
@@ -186,7 +186,8 @@ impl Context<'_> {
         register(self, password).await
     }
 
-    /// Replaces the account's password and ends all its sessions except this event's own (T20). `password` is not yet normalized.
+    /// Replaces the account's password and ends all its sessions except the one that caused the current event (T20). `password` is not yet
+    /// normalized.
     ///
     /// # Errors
     /// See [`AccountError`].
@@ -194,7 +195,7 @@ impl Context<'_> {
         set_password(self, password).await
     }
 
-    /// Removes the account and its data, cancels its subscriptions and ends its sessions. This event's session ends after it gets its
+    /// Removes the account and its data, cancels its subscriptions and ends its sessions. The requesting session ends after it gets its
     /// response.
     ///
     /// # Errors
@@ -234,7 +235,7 @@ mod tests {
         assert!(matches!(world.administer("nurse@example.com", create("")), Err(AdminError::Password(_))));
     }
 
-    /// T20
+    /// Threat T20: access must not outlive the old password.
     #[test]
     fn a_new_password_ends_all_sessions() {
         let world = World::new(Vec::new());
@@ -245,7 +246,7 @@ mod tests {
         assert_eq!(unknown, Err(AdminError::NotFound("account")));
     }
 
-    /// T20; RFC 6121 §2.5.2 and §3 for the contacts.
+    /// Threat T20: access must end with the account. The contacts are notified as in RFC 6121 §2.5.2 and §3.
     #[test]
     fn removing_an_account_closes_its_sessions_and_cancels_its_subscriptions() {
         let world = World::new(Vec::new());
@@ -270,7 +271,7 @@ mod tests {
         assert_eq!(world.store().roster_items(&BareJid::parse(JULIET).expect("a JID")), []);
     }
 
-    /// The state that a router leaves if it dies right after the database has committed the removal.
+    /// Simulates a router that dies right after the database has committed the removal.
     #[test]
     fn finishing_an_interrupted_removal_ends_the_old_sessions() {
         for command in [AdminCommand::FinishRemoval, create("new owner")] {

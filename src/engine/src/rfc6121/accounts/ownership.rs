@@ -72,7 +72,8 @@ pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: Claim
     }
 }
 
-/// A provider link that records only the account's owner. The provider fills it in when it first authenticates the user.
+/// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's details when it first
+/// authenticates the user.
 fn empty_link(context: &Context<'_>, provider: &str) -> Change {
     let value = Identity::new(provider, context.account.jid.clone()).record();
     Change::DataPut { key: identity_key(provider), value }
@@ -108,7 +109,7 @@ pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provid
         None => empty_link(context, provider),
     };
     transfer(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into())).await?;
-    tracing::info!(account = %context.account.jid, provider, "a provider has taken over an account, whose earlier credentials have ended");
+    tracing::info!(account = %context.account.jid, provider, "a provider took over an account and revoked its earlier credentials");
     context.count("login", "account_taken_over", 1);
     Ok(())
 }

@@ -10,7 +10,7 @@ use crate::api::hooks::{AccessEnded, AccountError, Context, Flow};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::AccessChange;
 
-/// Why an account's credential generation rises.
+/// Why an account's earlier logins are revoked, which increments its credential generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Cause {
@@ -75,7 +75,7 @@ pub(crate) async fn raise_generation(
     revoke_derived_credentials(context, cause).await
 }
 
-/// Revokes the sessions, tokens and module credentials of earlier generations. This event's own session stays open.
+/// Revokes the sessions, tokens and module credentials of earlier generations. The session that caused the current event stays open.
 pub(crate) async fn revoke_derived_credentials(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
     context.invalidate_access();
     lifecycle::end_other_sessions(context, || cause.stream_error()).await;

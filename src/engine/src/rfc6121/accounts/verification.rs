@@ -26,7 +26,7 @@ pub struct Verified {
     pub(super) attempt: Attempt,
     pub(super) identity: Option<Identity>,
     pub(super) signature: Vec<u8>,
-    /// The generation of the stored password that was accepted.
+    /// The account's credential generation, if its stored password was accepted.
     pub(super) generation: Option<Generation>,
     /// The directory's record of a user who logged in with a bearer token or a certificate.
     pub(super) lookup: Option<Lookup>,
@@ -35,7 +35,7 @@ pub struct Verified {
 }
 
 impl Verified {
-    /// The account whose event does the second step.
+    /// The account that is logging in. The second step runs in this account's event queue.
     pub fn account(&self) -> &BareJid {
         &self.attempt.account
     }
@@ -65,7 +65,7 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
         Credential::Bearer(token) => policy.check_token(&token).await,
         Credential::Certificate => accept_if_enabled(CERTIFICATE),
         Credential::Anonymous => accept_if_enabled(ANONYMOUS),
-        // The account's event checks these.
+        // FAST tokens and SCRAM upgrades are checked in the second step.
         Credential::Token(_) | Credential::Upgrade { .. } => return Verification::Pending(verified),
     };
     match outcome {

@@ -148,7 +148,7 @@ pub(crate) async fn continue_after_write(
         }
         (Step::Queued { stanza }, _) => match stanza.kind {
             StanzaType::Message(_) => message::deliver_queued(context, stanza).await,
-            // Boxed, as in `forward`.
+            // Boxed, because this case is rare and would otherwise enlarge the future of every event.
             _ => Box::pin(apply_delivery_rules(context, stanza)).await,
         },
         (Step::Duplicate { stanza, keys }, outcome) => {
@@ -156,7 +156,7 @@ pub(crate) async fn continue_after_write(
         }
         (Step::MarkedOffline { stanza }, Ok(())) => copy::notify_watchers(context, &stanza).await,
         (Step::MarkedOffline { stanza }, Err(error)) => offline::handle_restore_failure(context, &stanza, error),
-        // The next leader gets the stanza again.
+        // This leader was deposed. The stanza is retransmitted to the next leader.
         (Step::EntitySend { .. } | Step::EntityPost { .. }, Err(StoreError::Fenced)) => {}
         (Step::EntitySend { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
         (Step::EntityPost { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
@@ -192,7 +192,7 @@ async fn handle_for_server(context: &mut Context<'_>, stanza: &Envelope) {
 /// Reroutes or bounces a stanza whose session ended without receiving it.
 pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.from.is_none() {
-        return; // A push: the next session reads the state itself.
+        return; // A server push, such as a roster push. The next session fetches the current state itself.
     }
     match stanza.kind {
         StanzaType::Message(_) => message::undelivered(context, stanza, is_last_copy).await,
@@ -200,7 +200,7 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
             (AddressMatch::Match, targets) => deliver(context, &targets, stanza),
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         },
-        // The next session probes for presence.
+        // Presence is dropped, because the next session sends its own probes.
         StanzaType::Presence(_) => {}
     }
 }

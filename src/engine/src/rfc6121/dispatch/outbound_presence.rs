@@ -29,7 +29,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
     }
     let outcome = match (kind, &stanza.to) {
         (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > BYTES_MAX => {
-            Err(StanzaError::new(Condition::PolicyViolation).with_text("A presence may have 16 KiB."))
+            Err(StanzaError::new(Condition::PolicyViolation).with_text("The presence is larger than 16 KiB."))
         }
         (PresenceType::Available, None) => broadcast::handle_available(context, session, stanza.clone()).await,
         (PresenceType::Unavailable, None) => broadcast::handle_unavailable(context, session, stanza.clone()).await,

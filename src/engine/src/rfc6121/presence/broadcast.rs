@@ -79,7 +79,7 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
         send(context, probe.with_to(contact.clone()));
     }
-    // `MAYBE_APPLIED`: a member who has just left the group must not answer with a denial.
+    // The flag `MAYBE_APPLIED` keeps a member who has just left the group from answering the probe with `unsubscribed`.
     let probe = Envelope {
         flags: Flags::BULK | Flags::MAYBE_APPLIED,
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
@@ -171,7 +171,7 @@ fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
     }
 }
 
-/// The members of the account's shared groups, except those for whom `covers` is true in its roster.
+/// The members of the account's shared groups, except those whom its own roster already covers according to `is_covered_by_roster`.
 pub(crate) fn group_members_outside_roster(context: &Context<'_>, covers: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
     let mut members = groups::cached(context).other_members(&context.account.jid);
     members.retain(|member| !context.account.last_known_roster().is_some_and(|roster| covers(roster, member)));

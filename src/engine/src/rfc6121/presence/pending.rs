@@ -1,4 +1,4 @@
-//! The subscription requests that a resource gets with its initial presence (§3.1.3).
+//! Selects the pending subscription requests that a resource receives after its initial presence (RFC 6121 §3.1.3).
 
 use vesta_xmpp::{Envelope, Flags};
 

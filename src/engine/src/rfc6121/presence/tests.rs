@@ -13,7 +13,7 @@ fn world_with_mutual_subscription() -> World {
     world
 }
 
-/// §4.2.2, §4.3.2
+/// RFC 6121 §4.2.2, §4.3.2: initial presence is broadcast, and the contacts answer the server's probes.
 #[test]
 fn initial_presence_is_broadcast_and_contacts_presence_is_received() {
     let world = world_with_mutual_subscription();
@@ -55,7 +55,7 @@ fn resources_of_one_account_see_each_other() {
     world.nobody_receives_anything();
 }
 
-/// §4.5.2: with an explicit unavailable presence, and on a lost connection.
+/// RFC 6121 §4.5.2: contacts get unavailable presence both when the client sends it and when its connection is lost.
 #[test]
 fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
     for lost in [false, true] {
@@ -143,7 +143,7 @@ fn an_entity_that_answers_directed_presence_with_an_error_is_forgotten() {
     assert!(romeo.session().expect("bound").directed.is_empty());
 }
 
-/// §4.3.2, T31: every subscription state.
+/// RFC 6121 §4.3.2, threat T31: probes an account in each subscription state.
 #[test]
 fn probes_are_answered_for_subscribers_only() {
     for subscription in [Subscription::None, Subscription::To, Subscription::From, Subscription::Both] {
@@ -188,7 +188,7 @@ fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
     world.nobody_receives_anything();
 }
 
-/// §4.7.2.3
+/// RFC 6121 §4.7.2.3: a priority must be an integer from -128 to 127.
 #[test]
 fn invalid_priority_gets_bad_request_and_changes_nothing() {
     let world = world_with_mutual_subscription();
@@ -227,7 +227,7 @@ fn presence_that_cannot_be_replicated_is_refused_and_not_broadcast() {
     romeo.receives("<presence from='romeo@example.net/orchard' id='p'/>");
 }
 
-/// §8.5.2.1.2
+/// RFC 6121 §8.5.2.1.2: a negative priority does not exclude a resource from presence.
 #[test]
 fn presence_to_the_bare_jid_reaches_every_available_resource() {
     let world = World::new(Vec::new());

@@ -8,7 +8,8 @@ use crate::api::hooks::Context;
 use crate::data::store::StoreError;
 
 impl Context<'_> {
-    /// Loads the account's groups again, pushes the roster items of the `affected` contacts, and shows or withdraws its presence.
+    /// Reloads the account's shared groups and pushes the roster items of the `affected` contacts. New group members get the account's
+    /// presence, and former ones get unavailable presence.
     pub async fn groups_changed(&mut self, mut affected: Vec<Jid>) -> Result<(), StoreError> {
         self.account.groups = None;
         self.account.roster(self.ports).await?;

@@ -80,7 +80,7 @@ async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> I
     let mut item = context.account.roster(context.ports).await?.item(&requested.jid);
     check_roster_capacity(context, &item).await?;
     item.name = requested.name;
-    // Clients send the shared groups back with every change.
+    // Clients echo the names of shared groups in every roster set, so filter those out of the user's own groups.
     let shared = groups::current(context).await?;
     let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
     item.groups = requested.groups.into_iter().filter(is_own).collect();
@@ -90,7 +90,7 @@ async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> I
     Ok(None)
 }
 
-/// Refuses an item that would grow the roster past its size limit, which is [`ITEM_BYTES`] per allowed contact.
+/// Refuses an item that would grow the roster past its size limit, which is [`AVERAGE_ITEM_BYTES`] per allowed contact.
 async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let size =
         |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();

@@ -54,8 +54,8 @@ impl Push {
     /// No push is needed.
     pub(crate) const NONE: Self = Self(None);
 
-    /// Falls back to pushing the contact's current item if nothing changed and `cause` is [repeated](Flags::MAYBE_APPLIED), because its
-    /// first copy may have changed the item.
+    /// Pushes the contact's current item even if nothing changed, provided that the stanza `cause` is a
+    /// [retransmission](Flags::MAYBE_APPLIED). Its first copy may have changed the item without a push.
     pub(crate) fn or_repeat_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let repeat = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
@@ -82,7 +82,7 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
     for (number, contact) in contacts.iter().enumerate() {
         let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::to_client_item));
         let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
-        // A client that misses the later pushes must not hold the current version.
+        // Only the last push carries the current roster version, so a client that misses it does not appear up to date.
         let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
         let query = Query { version: Some(version), items: vec![item] }.to_element();
         let push = Envelope::iq(IqType::Set, &context.ports.random_id(), Some(&query));

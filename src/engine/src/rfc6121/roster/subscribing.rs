@@ -3,9 +3,9 @@
 //! Each side keeps its own roster on its own shard. It stores its new state first, then sends the stanza to the other side and a roster
 //! push to its own resources.
 //!
-//! A leader may fail between storing and sending. The stanza is then [repeated](Flags::MAYBE_APPLIED) at the next leader, where it changes
-//! no state, so appendix A would notify nobody. A repeated stanza therefore sends all the notifications of a transition into the current
-//! state. A duplicate notification is better than a lost one.
+//! A leader may fail between storing and sending. The stanza is then [retransmitted](Flags::MAYBE_APPLIED) to the next leader, where it
+//! changes no state, so appendix A would notify nobody. A retransmitted stanza therefore sends all the notifications of a transition into
+//! the current state. A duplicate notification is better than a lost one.
 
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ fn is_repeated(stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::MAYBE_APPLIED)
 }
 
-/// The item after the user's stanza, following appendix A and pre-approval (§3.4).
+/// Computes the roster item that results from the user's subscription stanza (RFC 6121 appendix A, and §3.4 for pre-approval).
 fn item_after_outbound(before: &RosterItem, request: Request, forward: Forward, next: State) -> RosterItem {
     let mut item = before.clone();
     item.set_state(next, Bytes::new);
@@ -223,8 +223,8 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
     }
 }
 
-/// Like `update_visibility`, for when the previous state is unknown. The contact may never have been subscribed, so it must not learn of
-/// the user's resources (T31).
+/// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been subscribed, so it must not
+/// learn of the user's resources (T31).
 fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
     if now.is_contact_subscribed() || groups::cached(context).contains(contact) {
         send_presence_to(context, contact);
@@ -238,7 +238,7 @@ fn send_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
     send_on_behalf(context, Envelope::new(request.kind()), contact);
 }
 
-/// Like `send_reply`, for a stanza that an earlier leader may already have sent.
+/// Like `send_subscription_stanza`, for a stanza that an earlier leader may already have sent.
 fn resend_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
     send_on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
 }

@@ -88,7 +88,7 @@ fn a_client_can_not_set_subscription_ask_or_approved() {
     world.nobody_receives_anything();
 }
 
-/// §2.3.3
+/// RFC 6121 §2.3.3: each kind of invalid roster set gets its own stanza error.
 #[test]
 fn invalid_roster_set_is_refused() {
     let long = "x".repeat(1024);
@@ -141,7 +141,7 @@ fn a_roster_has_a_version_that_grows_with_each_visible_change() {
     romeo.receives_nothing();
 }
 
-/// §3.1, §3.1.5, §3.1.6: Romeo asks, Juliet approves and asks back.
+/// §3.1, §3.1.5, §3.1.6: Romeo requests a subscription. Juliet approves it and requests one in return.
 #[test]
 fn subscription_is_requested_and_approved() {
     let world = World::new(Vec::new());
@@ -223,7 +223,7 @@ fn subscription_ends_by_unsubscribed_or_unsubscribe() {
     world.nobody_receives_anything();
 }
 
-/// §2.5.2
+/// RFC 6121 §2.5.2: removing a contact cancels the subscriptions in both directions.
 #[test]
 fn removing_an_item_ends_both_subscriptions() {
     let world = World::new(Vec::new());

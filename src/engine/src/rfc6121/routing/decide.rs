@@ -82,7 +82,7 @@ pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> Recip
 }
 
 /// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions
-/// that have read it from the archive are left out.
+/// that have already fetched the message from the archive are excluded.
 pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
     let (situation, targets) = match_address(stanza, &context.sessions());
     let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == AddressMatch::NoMatch;
@@ -100,7 +100,7 @@ fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
     stanza.stored_id() > 0 && session.reads_archive.is_some_and(was_archived)
 }
 
-/// Resolves [`Verdict::AsBare`] to the verdict and the sessions for the bare JID.
+/// Resolves [`DeliveryAction::AsBare`] to the action and the sessions for the bare JID.
 pub(super) fn resolve_as_bare(
     context: &Context<'_>,
     stanza: &Envelope,
@@ -139,7 +139,7 @@ pub(super) async fn decide_offline(
     stanza: &Arc<Envelope>,
     account_exists: bool,
 ) -> OfflineDecision {
-    // The unacked messages of a removed account's sessions come here too.
+    // This function also runs for the unacked messages of a removed account's sessions.
     let account_exists = account_exists && !context.account.is_known_missing();
     let mut event = UndeliverableMessage { stanza: stanza.clone(), account_exists, waits: false };
     let hook_point = &context.hooks.undeliverable_message;
@@ -151,7 +151,7 @@ pub(super) async fn decide_offline(
     }
 }
 
-/// Whether a stored message is in the archive, which gives the owner's copy a stanza id.
+/// Whether a stored message is archived. The account's copy of an archived message carries a `<stanza-id/>`.
 pub(super) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
 }

@@ -58,7 +58,7 @@ pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, e
 }
 
 /// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the caller must act on the
-/// returned verdict.
+/// returned action.
 pub(super) async fn deliver_to_recipients(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
     let (verdict, targets) = select_recipients(context, stanza);
     if !targets.is_empty() {

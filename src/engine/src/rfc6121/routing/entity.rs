@@ -47,7 +47,7 @@ pub(crate) async fn post(
 pub(crate) fn post_failed(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
     let keys = dedup_keys_of_cause(context, cause);
     recent_messages(context).forget(entry, keys);
-    // Later decisions may depend on the message, so the entity is loaded again.
+    // The entity's cached state may already reflect the failed message, so drop the cache to force a reload.
     context.account.forget_modules();
     bounce(context, cause, &error.into());
 }

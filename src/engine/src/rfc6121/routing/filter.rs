@@ -41,7 +41,7 @@ async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
             bounce(context, stanza, &error.into());
             false
         }
-        // Other stanzas fail at their own next use of the database.
+        // If loading failed, let other stanza kinds pass: they fail later, when they need the database themselves.
         _ => true,
     }
 }
@@ -52,7 +52,7 @@ pub(crate) async fn try_load(context: &mut Context<'_>) {
         && !context.ports.store().is_away()
         && let Err(error) = load(context).await
     {
-        tracing::warn!(account = %context.account.jid, %error, "cannot load the account's filters, so its stanzas pass; check the database");
+        tracing::warn!(account = %context.account.jid, %error, "cannot load the account's filters, so its stanzas are not filtered; check the database");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Takes a message through the routing stages, which the [parent module](super) lists.
+//! Runs a message through the [routing stages](super): filter, decide, store, deliver and copy.
 
 use std::sync::Arc;
 
@@ -133,11 +133,11 @@ async fn store_or_deliver(
             redeliver(context, &stanza, MessageDirection::In, first, step);
             return Ok(());
         }
-        // A room's stanzas have no ingress id. In its place the entry stores the shared key for the shard's next leader.
+        // A room's stanzas have no ingress id, so store the key that all copies share in that field, where a new leader finds it.
         keys.ingress = Some(shared);
     }
-    // For a resource without presence, older offline messages are flushed right before this one is delivered. So the check is postponed if
-    // this message must first wait for a write.
+    // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So
+    // postpone the check if this message must first wait for a write.
     let is_decided_later = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
     let is_deliverable = recipient_state != RecipientState::NoSession
         && (is_decided_later || !offline::would_overtake(context, &stanza, recipient_state).await?);
@@ -205,7 +205,7 @@ pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelo
 /// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other sessions.
 pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
-        return; // It is in the room's archive.
+        return; // The client can fetch the message from the room's archive.
     }
     let went_to_all = !is_last_copy && select_recipients(context, &stanza).0 == Verdict::ToAllAccepting;
     if !went_to_all {

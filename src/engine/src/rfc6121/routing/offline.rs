@@ -82,8 +82,8 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let targets: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
     let is_for_resource =
         |message: &StoredMessage| Envelope::read_standalone(&message.stanza).is_ok_and(|it| it.to == stanza.to);
-    // An unstored message has no id to compare, so the sender's first pending message is the bound. No newer offline message may precede
-    // that one.
+    // Flush only offline messages that are older than `stanza`. If `stanza` is not stored and so has no id, compare with the id of the
+    // sender's first pending message instead.
     let before = Some(StoredId(stanza.stored_id()))
         .filter(|id| *id > StoredId(0))
         .or(context.account.message_store.first_live_inbound_id(from));
@@ -154,7 +154,7 @@ async fn load_if_available(context: &mut Context<'_>) -> Result<(), StoreError> 
 /// Fails at once during a database outage, because a query would block the account's queue.
 fn ensure_store_available(context: &Context<'_>) -> Result<(), StoreError> {
     match context.ports.store().is_away() {
-        true => Err(StoreError::Unavailable("it was away when it was last asked".into())),
+        true => Err(StoreError::Unavailable("the most recent query failed".into())),
         false => Ok(()),
     }
 }
@@ -174,9 +174,10 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
     }
 }
 
-/// Runs [`would_overtake`] for a message that is about to be delivered. Returns `true` if the store query fails.
+/// Whether a message that is about to be delivered must wait behind its sender's offline messages ([`would_be_out_of_order`]). Returns
+/// `true` if the store query fails.
 pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    // The usual case. The count is loaded, because the message had to wait for a write.
+    // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
     if context.account.message_store.offline_count() == 0 {
         return false;
     }
@@ -184,8 +185,7 @@ pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) 
     would_overtake(context, stanza, recipient_state).await.unwrap_or(true)
 }
 
-/// Stores an accepted, unarchived message offline if that is allowed. `is_returned`: its session ended without
-/// receiving it.
+/// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without acking the message.
 pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Envelope>, is_returned: bool) {
     let outcome = match decide_offline(context, stanza, true).await {
         OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
@@ -274,7 +274,7 @@ pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session
         Ok(())
     };
     log_failure(flush.await, context);
-    // The database may have failed during the flush.
+    // Schedule a retry if the database failed during the flush.
     schedule_flush(context);
 }
 
@@ -298,7 +298,7 @@ fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
     }
 }
 
-/// Gives a session the messages that only detached sessions hold, because those may never be resumed (XEP-0198).
+/// Copies the unacked messages of the account's detached sessions to `session`, because the detached ones may never be resumed (XEP-0198).
 async fn share_detached_messages(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
@@ -330,7 +330,7 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
     if stanza.stored_id() > 0 && was_bound && is_archived(context, &stanza) {
         flags.set(Flags::MAYBE_DELIVERED);
     }
-    // Copied only if it changes: sessions recognise a shared message by its address in memory.
+    // Clone the stanza only if its flags change, because sessions recognise a shared message by its `Arc` pointer.
     if stanza.flags != flags {
         Arc::make_mut(&mut stanza).flags = flags;
     }
@@ -348,7 +348,7 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
     if !context.account.rules_allow(Direction::Inbound, &stanza) {
         return Vec::new();
     }
-    // The entry is about to be deleted, so the sessions must recognise a retransmission.
+    // The stored entry is about to be deleted, so attach its deduplication key for the sessions to recognise a retransmission.
     if !message.archived
         && let Some(DedupHash(origin)) = direct_message_key(context, &stanza)
     {

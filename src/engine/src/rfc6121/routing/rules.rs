@@ -41,14 +41,14 @@ pub(crate) enum Verdict {
     Ignore,
     /// The server answers on the account's behalf.
     Answer,
-    /// The rules of §3: subscriptions.
+    /// Handled by the subscription rules of RFC 6121 §3.
     Subscription,
-    /// The rules of §4.3: probes.
+    /// Handled by the presence probe rules of RFC 6121 §4.3.
     Probe,
 }
 use Verdict::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToAllAccepting, ToResource};
 
-/// A table row: the stanza types, the address matches, the verdict, and the RFC section that requires it.
+/// A table row: the stanza types, the address matches, the action, and the RFC section that requires it.
 pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], Verdict, &'static str);
 
 const MESSAGE_ERROR: StanzaType = Message(MessageType::Error);
@@ -68,7 +68,7 @@ const ANY: &[AddressMatch] = &[Match, NoMatch, BareAccepted, BareNotAccepted];
 
 #[rustfmt::skip]
 pub(crate) const RULES: &[Rule] = &[
-    // stanza types                      address       verdict       section of RFC 6121
+    // stanza types                      address       action        section of RFC 6121
     (ANY_MESSAGE,                        &[Match],     ToResource,   "8.5.3.1"),
     (&[Message(Chat)],                   &[NoMatch],   AsBare,       "8.5.3.2.1"),
     (&[Message(Normal)],                 &[NoMatch],   Bounce,       "8.5.3.2.1"),
@@ -99,7 +99,7 @@ pub(crate) const RULES: &[Rule] = &[
     (IQ_RESPONSE,                        BARE,         Ignore,       "8.5.2.1.3, 8.5.2.2.3"),
 ];
 
-/// Looks up the verdict in `RULES`.
+/// Looks up the delivery action for a stanza type and an address match in `RULES`.
 pub(crate) fn verdict(kind: StanzaType, situation: AddressMatch) -> Verdict {
     RULES
         .iter()

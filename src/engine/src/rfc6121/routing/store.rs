@@ -53,7 +53,7 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
     append(context, stanza, new, |entry| Step::Sent { stanza: stanza.clone(), entry })
 }
 
-/// Has an unarchived message copied to the account's other sessions, after the copies of its sender's earlier messages.
+/// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's earlier messages.
 async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
         Some(from)
@@ -75,7 +75,8 @@ pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> A
     stanza
 }
 
-/// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query must see them.
+/// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query also waits for the sender's outgoing
+/// messages, so that its result includes them.
 pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
     let log = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
@@ -83,7 +84,8 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
         log.has_pending_from(from, MessageDirection::In)
             || (asks_for_archive() && log.has_pending_from(from, MessageDirection::Out))
     };
-    // The account's other sessions get a copy of a sent message when it is durable. The copy of its error must follow that.
+    // The account's other sessions get a copy of a sent message when it is durable. An error reply to that message must not reach them
+    // earlier.
     let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
             && stanza.to.as_ref().is_some_and(|to| log.has_pending_from(to, MessageDirection::Out))
@@ -93,12 +95,12 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
         && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_pending_message())
 }
 
-/// Whether an earlier message of the same sender has no id yet, and may still get one.
+/// Whether an earlier message from the same sender is queued without a stored id. It gets one if it is later stored offline.
 pub(super) fn is_behind_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_without_id(from))
 }
 
-/// Queues a stanza that needs no entry behind the pending writes.
+/// Queues a stanza that is not stored itself behind the account's pending writes, to preserve order.
 pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let keys = dedup_keys(context, &stanza);
     if is_duplicate(context, &stanza, keys, false) {
@@ -115,7 +117,7 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
     enqueue(context, from, Step::Queued { stanza: with_origin_key(stanza, keys) });
 }
 
-/// Whether a stanza is a duplicate. A duplicate is handled here. `archived` says whether its entry is in the archive.
+/// Returns whether a stanza is a duplicate, and if so handles it completely. `archived` says whether the message is archived.
 pub(super) fn is_duplicate(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
@@ -139,13 +141,13 @@ pub(super) fn is_duplicate(
 
 /// Whether this leader has already handled a stored message. If not, it counts as handled from now on.
 pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    // If the store cannot be read, the sessions deduplicate it.
+    // If the store cannot be read, return `false` and leave deduplication to the sessions.
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
     let (keys, messages) = (dedup_keys(context, stanza), recent_messages(context));
     is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim(keys)
 }
 
-/// Delivers an archived message that an earlier leader stored to the sessions that lack it.
+/// Redelivers an archived message, which an earlier leader has stored, to the sessions that have not received it.
 pub(super) fn redeliver(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,

@@ -78,7 +78,7 @@ fn expect_chat(actor: &Actor<'_>, from: &str, content: &str) {
 
 /// Like [`expect_chat`], but also expects the archive id.
 fn expect_archived_chat(actor: &Actor<'_>, from: &str, content: &str) {
-    let owner = actor.session().expect("it is there").jid.to_bare();
+    let owner = actor.session().expect("the session is bound").jid.to_bare();
     expect_chat(actor, from, &format!("{content}<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='*'/>"));
 }
 
@@ -199,7 +199,7 @@ fn bodies(actor: &Actor<'_>) -> Vec<String> {
     std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
 }
 
-/// P2, P3, RFC 6121 §8.5.3.1
+/// RFC 6121 §8.5.3.1: messages to a full JID arrive once (P2) and in order (P3), even before initial presence.
 #[test]
 fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order() {
     let world = world();
@@ -377,8 +377,8 @@ fn unstored_message_is_deduplicated_by_origin_id() {
     juliet.receives_nothing();
 }
 
-/// An offline message is retransmitted by a router that does not know it was stored. If it were counted twice, every later message would
-/// query the store for it.
+/// A router retransmits an offline message that was already stored. If the offline count included it twice, the count would stay above
+/// zero, and every later message would query the store.
 #[test]
 fn store_is_not_queried_again_after_offline_flush() {
     let world = world();

@@ -2,7 +2,7 @@
 
 use crate::testing::{Actor, World};
 
-/// The expected outcome in a row of §8.5.4.
+/// The expected outcome in a row of the delivery table in RFC 6121 §8.5.4.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Outcome {
     /// Delivered to the matching resource alone.
@@ -121,7 +121,7 @@ fn message_between_online_users_does_not_query_store() {
     assert_eq!(world.store().take_calls(), Vec::<&str>::new());
 }
 
-/// RFC 6120 §10.3.1
+/// RFC 6120 §10.3.1: a message without `to` goes to the sender's bare JID.
 #[test]
 fn a_message_without_to_is_for_the_senders_own_account() {
     let world = World::new(Vec::new());
@@ -135,7 +135,7 @@ fn a_message_without_to_is_for_the_senders_own_account() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.2.1.1, §8.5.3.2.1; RFC 6120 §8.3.1
+/// An error stanza never causes another error (RFC 6120 §8.3.1; RFC 6121 §8.5.2.1.1, §8.5.3.2.1).
 #[test]
 fn errors_are_delivered_or_dropped_but_never_answered() {
     let world = World::new(Vec::new());
@@ -153,12 +153,12 @@ fn errors_are_delivered_or_dropped_but_never_answered() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.3.1, §8.5.3.2.3
+/// RFC 6121 §8.5.3.1, §8.5.3.2.3: an IQ to a full JID is delivered if that resource is connected, and bounced otherwise.
 #[test]
 fn an_iq_to_a_full_jid_reaches_the_resource_and_its_answer_comes_back() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.connect(MATCH); // connected is enough
+    let juliet = world.connect(MATCH); // An IQ reaches a resource that has sent no presence.
     romeo.sends("<iq type='get' to='juliet@example.com/balcony' id='1'><query xmlns='jabber:iq:version'/></iq>");
     juliet.receives("<iq type='get' from='romeo@example.net/orchard' id='1'><query xmlns='jabber:iq:version'/></iq>");
     juliet.sends("<iq type='result' to='romeo@example.net/orchard' id='1'/>");
@@ -175,7 +175,7 @@ fn unavailable_iq(from: &str, id: &str) -> String {
     )
 }
 
-/// RFC 6121 §8.4, §8.5.2.1.3
+/// RFC 6121 §8.4, §8.5.2.1.3: an IQ without a handler gets `service-unavailable`.
 #[test]
 fn unhandled_iq_to_server_or_account_gets_an_error() {
     let world = World::new(Vec::new());
@@ -193,7 +193,7 @@ fn unhandled_iq_to_server_or_account_gets_an_error() {
     );
 }
 
-/// RFC 6120 §10.4
+/// RFC 6120 §10.4: a stanza to a domain without a route is bounced.
 #[test]
 fn unknown_domain_returns_remote_server_not_found() {
     let world = World::new(Vec::new());
@@ -254,7 +254,7 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     world.nobody_receives_anything();
 }
 
-/// RFC 6121 §8.5.3.2.1: a message for a resource that had gone was already delivered to all the others.
+/// RFC 6121 §8.5.3.2.1: a message to a disconnected resource goes to all other resources, so it is not rerouted when one of them ends.
 #[test]
 fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());

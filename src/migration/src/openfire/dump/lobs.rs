@@ -1,4 +1,4 @@
-//! HSQLDB's large objects: UTF-16 text in blocks of the `.lobs` file.
+//! Reads HSQLDB's large objects (LOBs), which are UTF-16 text stored in blocks of the `.lobs` file.
 
 use std::collections::HashMap;
 use std::fs::File;

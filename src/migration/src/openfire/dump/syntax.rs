@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 type Values<'a> = Vec<Option<Cow<'a, str>>>;
 
-/// The table that a statement names after `prefix`, the columns in parentheses after that, and the rest.
+/// Parses a statement that starts with `prefix`. Returns the table name, the column list if there is one, and the remaining text.
 pub(super) fn parse_target<'a>(statement: &'a str, prefix: &str) -> Option<(String, Option<Vec<String>>, &'a str)> {
     let plain = |name: &str| name.rsplit('.').next().unwrap_or(name).trim_matches('"').to_lowercase();
     let text = statement.strip_prefix(prefix)?;
@@ -41,15 +41,15 @@ pub(super) fn insert_values<'a>(
     loop {
         rest = rest.trim_start();
         if let Some(quoted) = rest.strip_prefix('\'') {
-            let mut end = quoted.find('\'').ok_or("a string has no end")?;
+            let mut end = quoted.find('\'').ok_or("unterminated string")?;
             while quoted[end..].starts_with("''") {
-                end += 2 + quoted[end + 2..].find('\'').ok_or("a string has no end")?;
+                end += 2 + quoted[end + 2..].find('\'').ok_or("unterminated string")?;
             }
             let text = quoted[..end].replace("''", "'");
             values.push(Some(if is_hsqldb { unescape_utf16(text) } else { text }.into()));
             rest = quoted[end + 1..].trim_start();
         } else {
-            let (word, after) = rest.split_at(rest.find([',', ')']).ok_or("the values have no end")?);
+            let (word, after) = rest.split_at(rest.find([',', ')']).ok_or("unterminated VALUES list")?);
             values.push((word.trim() != "NULL").then(|| literal(values.len(), word.trim())).transpose()?);
             rest = after;
         }
@@ -120,6 +120,6 @@ mod tests {
             expected
         );
         assert_eq!(copy_values("it's, (\\\\ \\\\u0041 🎉\\n\t\\N\t-1\t"), expected);
-        assert_eq!(values("INSERT INTO T VALUES('a''", true).unwrap_err(), "a string has no end");
+        assert_eq!(values("INSERT INTO T VALUES('a''", true).unwrap_err(), "unterminated string");
     }
 }
