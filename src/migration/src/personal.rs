@@ -3,7 +3,7 @@
 //! | file | content |
 //! |---|---|
 //! | `account.xml` | the account as XEP-0227, without credentials |
-//! | `elsewhere.xml` | what the modules export: its groups, its affiliations with nodes and rooms, and its messages in rooms |
+//! | `elsewhere.xml` | the modules' data: its groups, its affiliations with nodes and rooms, and its messages in rooms |
 //! | `files/` | its uploaded files |
 //! | `missing-files.txt` | the files that could not be read, if there are any |
 

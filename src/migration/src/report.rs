@@ -1,4 +1,4 @@
-//! The report of the data that an import has imported, changed and skipped.
+//! Collects and formats an import's report: the items that were imported, changed and skipped.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -43,19 +43,19 @@ pub struct Line {
 pub struct Report(BTreeMap<(Outcome, &'static str, String), (u64, Vec<String>)>);
 
 impl Report {
-    /// Counts parts that were imported.
+    /// Counts `count` imported items of one kind.
     pub fn imported(&mut self, kind: &'static str, count: usize) {
         if count > 0 {
             self.0.entry((Outcome::Imported, kind, String::new())).or_default().0 += count as u64;
         }
     }
 
-    /// Records a part that was imported in a different form.
+    /// Records an item that was imported with changes.
     pub fn changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
         self.record(Outcome::Changed, kind, &subject, reason.into());
     }
 
-    /// Records a part that was left out.
+    /// Records an item that was not imported.
     pub fn skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
         self.record(Outcome::Skipped, kind, &subject, reason.into());
     }
@@ -75,7 +75,7 @@ impl Report {
         }
     }
 
-    /// Records a run-time setting, once.
+    /// Records a run-time setting that the import has changed, unless it is already in the report.
     pub(crate) fn record_setting(&mut self, domain: &str, key: &str, value: &str) {
         let text = if value.is_empty() {
             format!("the domain {domain} is added")

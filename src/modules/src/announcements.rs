@@ -62,7 +62,7 @@ impl Hook<SessionAvailable> for Announcements {
 
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
         if let Err(error) = self.announce(context, event).await {
-            tracing::warn!(%error, "cannot send the message of the day; it follows at the user's next login");
+            tracing::warn!(%error, "cannot send the message of the day; will retry at the user's next login");
         }
         Flow::Continue
     }

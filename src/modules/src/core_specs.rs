@@ -58,7 +58,7 @@ pub const CORE_SPECS: &[Spec] = &[
         version: "1.6.3",
         status: Status::Complete,
         since: "0.1.0",
-        note: "a stanza is counted when all that it brought forth is done, durable where it has to be; resumption at any connection manager",
+        note: "a stanza is acknowledged once it is fully processed and, where required, stored; resumption at any connection manager",
     },
     Spec { number: 206, title: "XMPP Over BOSH", version: "1.4", status: Status::Complete, since: "0.1.1", note: "" },
     Spec {
@@ -91,7 +91,7 @@ pub const CORE_SPECS: &[Spec] = &[
         version: "1.0.0",
         status: Status::Complete,
         since: "0.1.0",
-        note: "presence and chat states wait, the last of each sender",
+        note: "buffers the latest presence and chat state of each sender",
     },
     Spec {
         number: 368,

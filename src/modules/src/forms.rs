@@ -43,11 +43,11 @@ pub(crate) fn settings(form: &Form, prefix: &str, with_password: bool) -> Page<S
 pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String]) -> Result<Form> {
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for line in lines {
-        // The rest of the line may be a password, and the error goes to the audit log.
+        // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit log.
         let safe_prefix =
             || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
         let (name, value) =
-            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not written NAME=VALUE", safe_prefix())))?;
+            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields
@@ -112,7 +112,7 @@ impl FormValue for bool {
     }
 }
 
-/// `none` is read as 0.
+/// A value that is not a number, such as `none`, is read as 0.
 impl FormValue for u32 {
     fn read(values: &[String]) -> Self {
         values.concat().parse().unwrap_or(0)

@@ -6,7 +6,7 @@ use vesta_xmpp::payload::rsm::{Page, Position, Request};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
-/// The most items in one page.
+/// The maximum number of items in one page.
 const ITEMS_MAX: usize = 2_000;
 /// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
 /// least one item.

@@ -87,7 +87,7 @@ impl Strangers {
                 context.count("strangers", "refused", 1);
                 Flow::Reject(
                     StanzaError::new(Condition::PolicyViolation)
-                        .with_text("This user takes messages only from contacts. Send a contact request first."),
+                        .with_text("This user accepts messages only from contacts. Send a contact request first."),
                 )
             }
             Err(error) => Flow::Reject(error.into()),

@@ -57,7 +57,7 @@ fn every_module_can_be_disabled_by_its_config_key() {
         let table = table.unwrap_or_else(|| panic!("no key modules.{}", module.name()));
         assert!(table.insert("enabled".into(), false.into()).is_some(), "modules.{}.enabled", module.name());
     }
-    let mut config: Config = values.try_into().expect("still the configuration");
+    let mut config: Config = values.try_into().expect("the edited table is a valid configuration");
     config.registration.password_change = false;
     assert!(crate::all(&config, Timestamp::default()).is_empty());
 }

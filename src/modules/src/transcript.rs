@@ -51,7 +51,7 @@ pub(crate) fn send_iq(actor: &Actor<'_>, kind: &str, to: &str, payload: &str) {
     actor.sends(&format!("<iq type='{kind}' id='q'{to}>{payload}</iq>"));
 }
 
-/// A submitted form from `name=value` pairs.
+/// Builds a submitted data form from space-separated `name=value` pairs.
 pub(crate) fn form(prefix: &str, pairs: &str) -> String {
     let field = |(name, value)| format!("<field var='{prefix}{name}'><value>{value}</value></field>");
     let fields: String = pairs.split_whitespace().filter_map(|pair| pair.split_once('=')).map(field).collect();
@@ -73,7 +73,7 @@ pub(crate) fn assert_iq_response(actor: &Actor<'_>, kind: &str, to: &str, payloa
     assert_receives(actor, &[pattern])
 }
 
-/// Users of example.com who are online with the resource `pc`.
+/// Brings these users of example.com online, each with the resource `pc`.
 pub(crate) fn online_users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [Actor<'w>; N] {
     names.map(|name| world.online(&format!("{name}@example.com/pc")))
 }

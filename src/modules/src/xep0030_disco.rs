@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     note: "strangers get the same answers whether or not an account exists: `service-unavailable` for info, and no items",
 };
 
-/// The entry for XEP-0128, which adds data forms to identities and features.
+/// The XEP table's entry for XEP-0128, which adds data forms to identities and features.
 const EXTENSIONS: Spec = Spec {
     number: 128,
     title: "Service Discovery Extensions",

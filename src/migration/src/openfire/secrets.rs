@@ -103,7 +103,7 @@ fn decrypt_aes(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
 }
 
 impl Blowfish {
-    /// The text is the IV and the CBC ciphertext in hexadecimal. The plaintext is UTF-16.
+    /// Decrypts `text`, which is the IV followed by the CBC ciphertext, in hexadecimal. The plaintext is UTF-16.
     pub(super) fn decrypt(&self, text: &str) -> Option<String> {
         let mut bytes = HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok()?;
         let (iv, data) = bytes.split_at_mut_checked(8)?;

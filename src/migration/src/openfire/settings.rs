@@ -1,4 +1,4 @@
-//! The Vesta configuration that matches an installation's properties. A property that is not set has Openfire's default.
+//! Builds the Vesta configuration that matches an Openfire installation's properties. A property that is not set has Openfire's default.
 
 use toml::{Table, Value};
 
@@ -49,7 +49,7 @@ impl Context<'_> {
         self.property(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The listen addresses for a port property. Empty if the property `switch` is false or the port is not positive.
+    /// The listen addresses for a port property. Empty if the property `enabled_property` is false or the port is not positive.
     fn listen_addresses(&self, switch: &str, port: &str, default: u16) -> Vec<String> {
         let port = self.property(port).map_or(Some(default), |port| port.parse().ok().filter(|port| *port > 0));
         port.filter(|_| self.is_enabled(switch, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()

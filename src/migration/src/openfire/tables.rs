@@ -25,7 +25,7 @@ pub(super) struct Row<'a> {
 }
 
 impl Row<'_> {
-    /// `None` for NULL, for empty text, and for a column that this version of Openfire lacks.
+    /// A column's text. `None` for NULL, for empty text, and for a column that this version of Openfire lacks.
     pub(super) fn get(&self, column: &str) -> Option<&str> {
         self.values
             .get(self.columns.iter().position(|name| name == column)?)?

@@ -13,7 +13,7 @@ pub use self::table::FILE_BYTES_MAX;
 use self::table::{Column, Row};
 use crate::{Importer, Report, Result, xml};
 
-/// One row that can be imported.
+/// A valid user from one row of the CSV file.
 #[derive(Debug)]
 pub struct User {
     /// Identifies the row in the report.

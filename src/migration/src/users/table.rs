@@ -46,7 +46,8 @@ pub(super) struct Row<'a> {
 }
 
 impl Row<'_> {
-    /// A field that is not empty. A password keeps its outer spaces, unless the header shows that fields are padded.
+    /// The row's value in `column`, or `None` if it is empty. A password keeps its outer spaces, unless the header shows that fields are
+    /// padded.
     pub(super) fn get(&self, column: Column) -> Option<&str> {
         let text = self.fields.get(self.header.columns.iter().position(|it| *it == Some(column))?)?;
         Some(if column == Column::Password && !self.header.is_padded { text } else { text.trim() })
@@ -130,7 +131,7 @@ fn parse_header(number: usize, line: &str, report: &mut Report) -> Result<Option
     Ok(None)
 }
 
-/// Calls `each` with every row that is not empty. A row that it refuses goes to the report.
+/// Calls `each` with every row that is not empty. If `each` returns an error, the row is reported as skipped.
 pub(super) fn read(
     bytes: &[u8],
     report: &mut Report,

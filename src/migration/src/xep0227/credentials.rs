@@ -12,7 +12,7 @@ pub(super) const SCRAM: &str = "urn:xmpp:pie:0#scram";
 /// The maximum SCRAM iteration count. With more, each wrong PLAIN password would keep a core busy for seconds.
 pub(crate) const ITERATIONS_MAX: u32 = 1_000_000;
 
-/// `encodes_twice` writes the form that ejabberd 23.01 reads.
+/// Builds a `<scram-credentials/>` element. With `encodes_twice`, values are base64-encoded twice, as ejabberd 23.01 expects.
 pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Element {
     let encode = |bytes: &[u8]| {
         if encodes_twice { encode_base64(encode_base64(bytes).as_bytes()) } else { encode_base64(bytes) }

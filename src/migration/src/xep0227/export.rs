@@ -30,11 +30,11 @@ pub enum Dialect {
     Standard,
     /// ejabberd 23.01, which expects SCRAM keys that are encoded twice.
     Ejabberd23,
-    /// The account's user, who gets no credentials.
+    /// The account's own user, in a personal data export. Credentials are omitted.
     Personal,
 }
 
-/// Reads the database for an export. A server may run meanwhile, so each account is as it was at some time during the export.
+/// Reads the database for an export. The server may keep running, so different accounts may be read at different times.
 pub struct Exporter<'a> {
     /// The runtime of the store.
     pub runtime: &'a Handle,
@@ -217,7 +217,7 @@ impl Exporter<'_> {
         })
     }
 
-    /// SHA-1 comes first, because ejabberd reads only the first.
+    /// Builds the account's `<scram-credentials/>` elements. SHA-1 comes first, because ejabberd reads only the first element.
     fn credentials(&self, account: &BareJid) -> Result<Vec<Element>> {
         let mut elements = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
@@ -263,7 +263,7 @@ impl Exporter<'_> {
         })
     }
 
-    /// A message as a result of XEP-0313.
+    /// Wraps a stored message in an archive `<result/>` element (XEP-0313).
     pub(crate) fn archive_result(owner: &BareJid, message: &StoredMessage) -> Result<Element> {
         let delay = Element::new(ns::DELAY, "delay")
             .with("stamp", DateTime::from_unix_ms(message.id.arrival_time().0).to_string());

@@ -15,7 +15,7 @@ use crate::importer::MessageList;
 use crate::{Importer, Result, input_error, xml};
 
 const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
-/// The namespace before version 1.0.
+/// The namespace of XEP-0227 before version 1.0.
 const OLD_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 /// The longest chain of files that include each other.
 const INCLUDE_DEPTH_MAX: usize = 8;

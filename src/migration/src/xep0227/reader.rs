@@ -14,9 +14,9 @@ use crate::{Error, Result, input_error};
 /// The largest element that is read as a whole, such as a roster.
 const ELEMENT_BYTES_MAX: u64 = 48 << 20;
 
-/// An open element.
+/// An element whose start tag has been read, but not yet its end tag.
 struct OpenElement {
-    /// Its start tag as written.
+    /// The start tag's original text.
     start_tag: String,
     name: String,
 }
@@ -108,7 +108,7 @@ impl Reader {
         }
     }
 
-    /// Enters the next child of the current element, and returns it without content. `None`: the current element has ended.
+    /// Enters the next child of the current element, and returns it without content. Returns `None` if the current element has ended.
     pub(super) fn next_child(&mut self) -> Result<Option<Element>> {
         loop {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
@@ -132,7 +132,8 @@ impl Reader {
         head.map(Some)
     }
 
-    /// Reads the rest of the element that was just entered. The inner error concerns only this element.
+    /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is
+    /// invalid.
     pub(super) fn read_element(&mut self) -> Result<std::result::Result<Element, String>> {
         let (mut text, mut depth) =
             (self.open_elements.last().map(|it| format!("<{}>", it.start_tag)).unwrap_or_default(), 1);

@@ -35,7 +35,7 @@ struct PendingUser {
 }
 
 pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &BareJid, head: &Element) -> Result<()> {
-    // Messages without a time must get the same ids again, even if the file has been repaired since.
+    // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
     reader.modified = importer.previous_creation_time(account).unwrap_or(reader.modified);
     if !importer.create("accounts", account, account.as_str(), reader.modified)? {
         return reader.skip();
@@ -281,7 +281,7 @@ fn parse_message(
     };
     let at = stamp.map_or(Ok(now), parse)?;
     let new_id = importer.message_id(list, at, number)?;
-    // Vesta's own ids are kept, which also joins an offline message with its copy in the archive.
+    // Keep ids that Vesta itself exported. An offline message and its archived copy then become one entry again.
     let own_id = old_id
         .and_then(|id| u64::from_str_radix(id, 16).ok())
         .map(StoredId)

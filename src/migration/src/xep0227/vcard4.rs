@@ -18,7 +18,7 @@ const PROPERTIES: [(&str, &str, &str); 11] = [
     ("tel", "TEL", "NUMBER"),
     ("org", "ORG", "ORGNAME"),
 ];
-/// The parts of `n` and `adr`.
+/// The children of the vCard4 properties `n` and `adr`, each with its vcard-temp element.
 const PARTS: [(&str, &str); 12] = [
     ("surname", "FAMILY"),
     ("given", "GIVEN"),

@@ -256,7 +256,7 @@ fn check_name(name: &str) -> Result<(), &'static str> {
     let is_invalid =
         name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control);
     if is_invalid {
-        Err("a group's name has 1 to 255 bytes, no control characters, and no spaces at its ends")
+        Err("a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces")
     } else {
         Ok(())
     }
@@ -324,7 +324,7 @@ impl GroupSource for Groups {
 impl Hook<Signal> for Groups {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if let Err(error) = self.on_change_signal(context, signal).await {
-            tracing::warn!(account = %context.account.jid, ?error, "cannot push a group's change; the client sees it with its next login. Check the database");
+            tracing::warn!(account = %context.account.jid, ?error, "cannot push a group change; the client gets it at its next login. Check the database");
         }
         Flow::Continue
     }

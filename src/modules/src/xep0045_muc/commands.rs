@@ -1,5 +1,5 @@
 //! Ad-hoc commands (XEP-0050) with which administrators manage the MUC service from any client. For a command that concerns a room, the
-//! service sends the room a request in its own name, and completes the command when the room responds.
+//! service sends the room a request from the service's own address, and completes the command when the room responds.
 //!
 //! | command | input | effect |
 //! |---|---|---|
@@ -26,7 +26,7 @@ use super::service::send_answer;
 const NODE_PREFIX: &str = "rooms:";
 
 /// The commands, each with its human-readable name.
-const COMMANDS: [(&str, &str); 3] = [("list", "All rooms"), ("create", "Make a room"), ("destroy", "End a room")];
+const COMMANDS: [(&str, &str); 3] = [("list", "All rooms"), ("create", "Create a room"), ("destroy", "Destroy a room")];
 
 const ROOM_FIELD: &str = "room";
 const OWNER_FIELD: &str = "owner";
@@ -140,8 +140,8 @@ fn input_form(name: &str, title: &str) -> Form {
         "create" => form
             .with(field(ROOM_FIELD, FieldKind::TextSingle, "Room address (the part before the @)", true))
             .with(field(OWNER_FIELD, FieldKind::JidSingle, "Owner's account", true))
-            .with(field(NAME_FIELD, FieldKind::TextSingle, "Its name", false)),
-        _ => form.with(field(ROOM_FIELD, FieldKind::JidSingle, "The room", true)).with(field(
+            .with(field(NAME_FIELD, FieldKind::TextSingle, "Name", false)),
+        _ => form.with(field(ROOM_FIELD, FieldKind::JidSingle, "Room", true)).with(field(
             REASON_FIELD,
             FieldKind::TextSingle,
             "Reason shown to the occupants",

@@ -36,7 +36,7 @@ fn parse_public_room(address: BareJid, value: &[u8], generation: u64) -> Option<
     })
 }
 
-/// The matching public rooms of the context's service, in the order of their addresses.
+/// Returns the service's public rooms that satisfy `matches`, sorted by address.
 pub(crate) async fn channels(
     context: &Context<'_>,
     matches: impl Fn(&Channel) -> bool,

@@ -219,7 +219,7 @@ pub(super) fn info(
         .with(field("muc#roominfo_subjectmod", FieldKind::Boolean, flag(config.participants_change_subject)))
         .with(field("muc#roominfo_slow_mode_duration", FieldKind::TextSingle, config.slow_mode_s.to_string()))
         .with(field("muc#maxhistoryfetch", FieldKind::TextSingle, config.history_max.to_string()));
-    // "Information Leaks": only users who may read a hidden room see its occupant count and subject.
+    // XEP-0045, "Information Leaks": only users who may read a hidden room see its occupant count and subject.
     if config.is_public || room.may_read_archive(requester) {
         let (occupants, subject) = (room.occupants().len().to_string(), room.subject().unwrap_or_default());
         form = form.with(field("muc#roominfo_occupants", FieldKind::TextSingle, occupants));

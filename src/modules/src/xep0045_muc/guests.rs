@@ -6,7 +6,7 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
 
 use crate::xep0175_anonymous::check_recipient;
 
-/// Refuses a guest's stanza that names somebody at another server. Banning or removing them is allowed.
+/// Refuses a guest's stanza that invites a remote user or grants one an affiliation. Banning or removing a remote user is allowed.
 pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
     let named = stanza.children().flat_map(Element::children).flat_map(named_addresses);

@@ -76,7 +76,7 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
     Ok(send_to(target.clone(), Envelope { id: Some(tagged_id(from, id).into()), ..request }))
 }
 
-/// Relays a response to the requester's session whose tag is in the id. Returns `None` if no session matches.
+/// Relays a response to the requester's session whose JID hash prefixes the id. Returns `None` if no session matches.
 fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
     let (session, id) =
         requester.sessions().find_map(|session| Some((session, id.strip_prefix(&tagged_id(session, ""))?)))?;

@@ -121,7 +121,7 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
     room.check_owner(from)?;
     let value = card.to_bytes(ns::CLIENT);
     if value.len() > VCARD_BYTES_MAX {
-        let text = format!("A vCard may have {VCARD_BYTES_MAX} bytes.");
+        let text = format!("The vCard is larger than {VCARD_BYTES_MAX} bytes.");
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
     room.avatars = avatar_hashes(card);

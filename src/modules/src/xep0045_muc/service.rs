@@ -136,7 +136,7 @@ impl Rooms {
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
-                    // Only lists are this long, and reading a list has changed no state.
+                    // Only a list can exceed the limit. Reading a list changes no state, so it is safe to fail here.
                     if answer.weight() > ANSWER_BYTES_MAX {
                         return Err(StanzaError::new(Condition::PolicyViolation).with_text("The answer is too long."));
                     }
@@ -311,7 +311,7 @@ fn missing_room_presence(kind: PresenceType, stanza: &Envelope) -> Option<Envelo
     let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
     match kind {
         PresenceType::Probe => Some(not_in_room_presence(occupant, Affiliation::None)),
-        // If this stanza is a retransmission, its first copy may have ended the room. See `Room::handle_repeated_leave`.
+        // If this stanza is a retransmission, its first copy may have ended the room. See `Room::handle_retransmitted_leave`.
         _ => stanza.flags.has(Flags::MAYBE_APPLIED).then(|| leave_confirmation(occupant, Affiliation::None)),
     }
 }
@@ -442,7 +442,8 @@ pub(super) async fn retract_from_archive(
     Ok(true)
 }
 
-/// Applies `effects` up to and including the sending of stanzas. Returns `false` if the shard has a new leader, which takes over the rest.
+/// Writes the changes in `effects`, replicates its new records and sends its stanzas. Returns `false` if the shard has a new leader, which
+/// takes over the rest.
 async fn commit_and_send(
     context: &mut Context<'_>,
     request: &Arc<Envelope>,

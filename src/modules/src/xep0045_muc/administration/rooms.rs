@@ -221,7 +221,8 @@ struct Update {
 async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Result<Saved<Option<Details>>> {
     let (old, old_form) =
         (get(call.clone(), OneRoom { room: room.clone() }).await?, configuration(&call, &room).await?);
-    // If only `logging_notice` is given, submit the current `archived` too. The room would otherwise apply the first to both.
+    // If only `logging_notice` is given, submit the current `archived` too. The room would otherwise set `archived` to the value of
+    // `logging_notice`.
     let it = &mut fields.configuration;
     it.archived = it.archived.or(it.logging_notice.and(old.configuration.archived));
     // Ignore an empty owner list if the room already has no owner, as after its last owner's account was removed.

@@ -106,11 +106,11 @@ impl Room {
             return Err(Condition::BadRequest.into());
         }
         if query.items.len() > CHANGES_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
-            let text = format!("A request can have {CHANGES_MAX} changes, and a room {AFFILIATIONS_MAX} affiliations.");
+            let text = format!("The limits are {CHANGES_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
-            let text = format!("a reason may have {REASON_BYTES_MAX} bytes");
+            let text = format!("The reason is longer than {REASON_BYTES_MAX} bytes.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let changes: Vec<_> =
@@ -153,7 +153,7 @@ impl Room {
         };
         let added: usize = changes.iter().zip(&query.items).map(growth).sum();
         if added > 0 && self.affiliates.iter().map(stored).sum::<usize>() + added > AFFILIATIONS_BYTES_MAX {
-            let text = "A room's affiliations can have 4 MiB, with their nicknames and reasons.";
+            let text = "The room's affiliation list would exceed 4 MiB, including nicknames and reasons.";
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         Ok(())
@@ -178,7 +178,7 @@ impl Room {
         }
     }
 
-    /// Revokes everything that a removed account has here, except a ban. The room may be left without an owner.
+    /// Revokes a removed account's affiliation, reserved nick and hats in this room. A ban stays. The room may be left without an owner.
     pub(in super::super) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         if let Some(affiliate) = self.affiliates.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {

@@ -171,12 +171,12 @@ impl RoomConfig {
             }
         }
         let submitted_without = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
-        // A client that submits only the logging field means archiving too, so that no messages are stored without the occupants'
-        // knowledge.
+        // If a client submits only the logging field, apply its value to archiving too, so that no messages are stored without the
+        // occupants' knowledge.
         if submitted_without(LOGGING, ARCHIVING) {
             config.is_archived = config.is_logged;
         }
-        // Some clients submit only the password, and mean it to apply.
+        // Some clients submit a password without the `passwordprotectedroom` field, and expect it to protect the room.
         if submitted_without(SECRET, PASSWORD_PROTECTED) {
             config.has_password = !config.secret.is_empty();
         }

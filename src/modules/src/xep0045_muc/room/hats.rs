@@ -6,7 +6,7 @@
 //! | `create` | URI, title, hue | creates or updates a hat |
 //! | `destroy` | a hat | deletes the hat and removes it from all users |
 //! | `assign`, `unassign` | an account, a hat | assigns or removes the hat |
-//! | `list`, `list-assigned` | none | lists the hats, or their wearers |
+//! | `list`, `list-assigned` | none | lists the hats, or the users who have them |
 
 use vesta_xmpp::payload::command::{Action, Command, Status};
 use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKind};
@@ -39,7 +39,7 @@ pub(super) struct Hat {
 
 /// Each command's node suffix after `urn:xmpp:hats:commands:`, and its human-readable name.
 const COMMANDS: [(&str, &str); 6] = [
-    ("create", "Make a hat"),
+    ("create", "Create a hat"),
     ("destroy", "Delete a hat"),
     ("assign", "Assign a hat to a user"),
     ("unassign", "Remove a hat from a user"),
@@ -120,16 +120,16 @@ impl Room {
         let option = |(uri, hat): (&String, &Hat)| FieldOption { label: Some(hat.title.clone()), value: uri.clone() };
         let hat_field = || Field {
             options: self.hats.iter().map(option).collect(),
-            ..field(URI, FieldKind::ListSingle, "The hat", true)
+            ..field(URI, FieldKind::ListSingle, "Hat", true)
         };
         let form = Form::of_type(FormKind::Form, ns::HATS_COMMANDS);
         match name {
             "create" => form
-                .with(field(TITLE, FieldKind::TextSingle, "Its name", true))
+                .with(field(TITLE, FieldKind::TextSingle, "Name", true))
                 .with(field(URI, FieldKind::TextSingle, "Unique URI of the hat", true))
                 .with(field(HUE, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
             "destroy" => form.with(hat_field()),
-            _ => form.with(field(JID_FIELD, FieldKind::JidSingle, "The account", true)).with(hat_field()),
+            _ => form.with(field(JID_FIELD, FieldKind::JidSingle, "Account", true)).with(hat_field()),
         }
     }
 

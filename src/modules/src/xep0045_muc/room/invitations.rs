@@ -139,7 +139,7 @@ impl Room {
     fn request_voice(&self, stanza: &Envelope) -> Result<Effects, StanzaError> {
         let visitor = self.sending_occupant(stanza)?;
         if has_privilege(visitor.role, Privilege::Speak) {
-            return Err(StanzaError::new(Condition::NotAllowed).with_text("You have voice already."));
+            return Err(StanzaError::new(Condition::NotAllowed).with_text("You already have voice."));
         }
         let field = |name: &str, kind, value: &str| Field { kind: Some(kind), ..Field::new(name, [value]) };
         let form = Form::of_type(FormKind::Form, ns::MUC_REQUEST_FORM)

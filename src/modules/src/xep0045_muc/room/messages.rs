@@ -65,7 +65,7 @@ impl Room {
         Ok((AcceptedMessage { message, archived, to: self.all_sessions(), is_stored }, effects))
     }
 
-    /// Sets the subject in the room's own name, for an administrator.
+    /// Sets the subject for an administrator. The subject message comes from the room's own JID.
     pub(in super::super) fn set_subject(&mut self, text: &str, now: Timestamp) -> Result<Effects, StanzaError> {
         if text.len() > SUBJECT_BYTES_MAX {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The subject is longer than 8 KiB."));
@@ -118,7 +118,7 @@ impl Room {
             return Err(Condition::Forbidden.into());
         }
         if stanza.size() > SUBJECT_BYTES_MAX {
-            let text = format!("a subject may have {SUBJECT_BYTES_MAX} bytes");
+            let text = format!("The subject is longer than {SUBJECT_BYTES_MAX} bytes.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         Ok(())

@@ -2,7 +2,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `mod` | the room's state, and the effects of its decisions |
+//! | `mod` | the room's state, and the effects of its operations |
 //! | `privileges` | the privilege tables of §5 |
 //! | `config` | the configuration and its form |
 //! | `presence` | joining, changing nick or presence, leaving (§7.1 to §7.7, §7.14) |
@@ -75,7 +75,7 @@ pub(super) struct Room {
     creator: Option<BareJid>,
     /// The secret that makes occupant ids specific to this room (XEP-0421).
     secret: String,
-    /// The cluster generation. A temporary room does not outlive it.
+    /// The cluster generation. A temporary room is discarded when the generation changes.
     generation: u64,
     administrators: Arc<[BareJid]>,
     archive_ids: ArchiveIds,
@@ -151,7 +151,7 @@ struct OccupantSession {
     presence: Bytes,
 }
 
-/// The effects of a room's decision, applied in the order of the fields.
+/// The writes and stanzas that result from a room operation. They are applied in the order of the fields.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     /// First, these changes are written durably.
@@ -163,12 +163,12 @@ pub(super) struct Effects {
     /// Last, the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
     /// stanzas again.
     pub(super) remove_records: Vec<RecordChange>,
-    /// Whether the room ends, because it is temporary and its last occupant has left.
+    /// Whether the room is deleted afterwards: it was destroyed, or it is temporary and its last occupant has left.
     pub(super) ends: bool,
 }
 
 impl Effects {
-    /// Appends the effects of the next decision.
+    /// Appends the effects of the next operation.
     fn merge(mut self, next: Self) -> Self {
         let Self { write, put_records, send, remove_records, ends } = next;
         self.write.extend(write);

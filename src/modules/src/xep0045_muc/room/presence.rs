@@ -49,7 +49,7 @@ pub(in super::super) fn broadcast_payload(presence: &Element) -> Result<Bytes, S
     for child in presence.children().filter(|child| !room_only.contains(&child.namespace())) {
         child.write(&mut payload, ns::CLIENT);
         if payload.len() > PRESENCE_BYTES_MAX {
-            let text = "A presence may have 16 KiB, with the namespace of each child.";
+            let text = "The presence is larger than 16 KiB, including the namespace of each child.";
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
     }

@@ -71,7 +71,7 @@ impl LeakyBucket {
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
         match self.try_add(count * MINUTE_US.checked_div(per_minute.into()).unwrap_or(0), MINUTE_US, now) {
             true => Ok(()),
-            false => Err(rate_limit_error(format!("{per_minute} a minute are allowed here. Try again later."))),
+            false => Err(rate_limit_error(format!("Rate limit exceeded ({per_minute} per minute). Try again later."))),
         }
     }
 
@@ -161,13 +161,14 @@ impl RateLimiter {
         self.messages.take(per_minute, now)
     }
 
-    /// Counts a message once more for each 4 KiB, so that one account cannot fill the other occupants' outboxes.
+    /// Charges one extra message against the sender's rate limit for each 4 KiB of size, so that one account cannot fill the other
+    /// occupants' outboxes.
     ///
     /// # Errors
     /// `wait / policy-violation` if the limit is exceeded.
     pub(super) fn check_size(&mut self, account: &BareJid, bytes: usize, now: Timestamp) -> Result<(), StanzaError> {
         let (now, per_minute) = (self.clock.advance(now), self.limits.messages_per_minute);
-        // At most half a minute's quota, which leaves room for the message itself.
+        // Cap the extra charge at half a minute's quota, so that the message itself still fits into the bucket.
         let count = (bytes as u64 / 4096).min(u64::from(per_minute) / 2);
         self.account_buckets(account).messages.take_many(count, per_minute, now)?;
         if bytes < 4096 || self.limits.room_messages_per_minute == 0 {
@@ -177,7 +178,7 @@ impl RateLimiter {
         let is_admitted = self.large_messages.try_add(cost_us, LARGE_BURST_US, now);
         is_admitted
             .then_some(())
-            .ok_or_else(|| rate_limit_error("This room gets too many large messages. Try again later.".into()))
+            .ok_or_else(|| rate_limit_error("Too many large messages in this room. Try again later.".into()))
     }
 
     /// Enforces slow mode (XEP-0500 §5): an account's messages with human-readable content must be `seconds` apart.
@@ -246,7 +247,7 @@ mod tests {
         assert!(!is_message_allowed(&mut limiter, "hag66@example.com", 10_999));
         assert!(is_message_allowed(&mut limiter, "hag66@example.com", 11_000), "a sixth of a minute later");
         assert!(!is_message_allowed(&mut limiter, "hag66@example.com", 11_000));
-        assert!(is_message_allowed(&mut limiter, "crone1@example.com", 11_000), "everybody has a limit of their own");
+        assert!(is_message_allowed(&mut limiter, "crone1@example.com", 11_000), "each account has its own limit");
     }
 
     #[test]

@@ -69,7 +69,7 @@ pub(in super::super) fn avatar_hashes(card: &Element) -> Vec<String> {
 pub(in super::super) struct Listing {
     /// The room's human-readable name.
     pub(in super::super) name: String,
-    /// For a temporary room, the cluster generation that the room does not outlive.
+    /// For a temporary room, the cluster generation in which it exists. `None` for a persistent room.
     pub(in super::super) only_in_generation: Option<u64>,
 }
 

@@ -148,7 +148,7 @@ impl Room {
             ..Field::new(name, [value])
         };
         let mut form = Form::of_type(FormKind::Form, ns::MUC_REGISTRATION_FORM)
-            .with(field(JID_FIELD, FieldKind::JidSingle, "Who", person.as_str()))
+            .with(field(JID_FIELD, FieldKind::JidSingle, "User", person.as_str()))
             .with(field(NICK_FIELD, FieldKind::TextSingle, "Requested nickname", nick))
             .with(field(ALLOW_FIELD, FieldKind::Boolean, "Approve the membership", "0"));
         form.title = Some("Membership request".into());

@@ -1,4 +1,4 @@
-//! Tests of requests that a server administrator makes in the service's name.
+//! Tests of a server administrator's requests, which reach a room from the service's own address.
 
 use vesta_engine::engine::AdminError;
 use vesta_xmpp::stanza_error::Condition;

@@ -93,6 +93,6 @@ fn server_admin_has_owner_privileges_in_every_room() {
     configure(&crone, &[("membersonly", "1")]);
     world.forget_received();
     join(&nurse, "nurse");
-    let seen = nurse.takes().expect("somebody's presence").to_element().expect("XML");
+    let seen = nurse.takes().expect("an occupant's presence").to_element().expect("XML");
     assert_eq!(seen.attribute("type"), None, "{seen:?}");
 }

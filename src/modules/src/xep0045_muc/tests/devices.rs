@@ -40,7 +40,7 @@ fn send_private(actor: &Actor<'_>, nick: &str, content: &str) {
 /// The archive ids of all messages that a device has received.
 fn archive_ids(device: &Actor<'_>) -> Vec<String> {
     let messages = std::iter::from_fn(|| device.takes()).map(|it| it.to_element().expect("XML"));
-    messages.map(|message| StanzaId::of(&message, KIM).expect("it is archived").id).collect()
+    messages.map(|message| StanzaId::of(&message, KIM).expect("the message is archived").id).collect()
 }
 
 fn archived_count(world: &World) -> usize {
@@ -59,7 +59,7 @@ fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once
         if is_store_slow {
             world.hold_store();
         }
-        // Without an origin id, two equal messages are two messages.
+        // Without an origin id, two identical messages are not treated as duplicates.
         for body in ["ok", if origin.is_empty() { "ok" } else { "bye" }] {
             send_private(&crone, "kim", &format!("<body>{body}</body>{origin}"));
         }

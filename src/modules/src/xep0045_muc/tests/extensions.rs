@@ -19,8 +19,8 @@ fn next_xml(actor: &Actor<'_>) -> String {
 
 /// The id that the archive has given to a message.
 fn stanza_id(message: &str) -> String {
-    let (_, rest) = message.split_once("<stanza-id").expect("it is in the archive");
-    let (_, rest) = rest.split_once(" id='").expect("it has an id");
+    let (_, rest) = message.split_once("<stanza-id").expect("the message has a stanza id");
+    let (_, rest) = rest.split_once(" id='").expect("the stanza id has an id attribute");
     rest.split('\'').next().unwrap_or_default().to_owned()
 }
 

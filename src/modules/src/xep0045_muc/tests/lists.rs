@@ -97,7 +97,7 @@ fn truncated_room_list_is_marked_as_partial() {
     assert!(listed.matches("<item ").count() == 200 && listed.contains("</last>"), "{listed}");
 }
 
-/// "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant count.
+/// XEP-0045, "Information Leaks": outsiders who may not read a hidden room see neither its subject nor its occupant count.
 #[test]
 fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();
@@ -149,7 +149,7 @@ fn a_whole_domain_is_banned() {
         std::iter::from_fn(|| hag.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
     assert!(removed, "the domain ban removes an unaffiliated occupant");
     send_groupchat(&crone, "Alone");
-    assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "its owner stays");
+    assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "the domain ban does not remove the owner");
 }
 
 /// A large room broadcasts presence only for moderators and for occupants who speak.
@@ -160,7 +160,7 @@ fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let late = world.online("hecate@example.com/broom");
     join(&late, "hecate");
-    assert_eq!(std::iter::from_fn(|| late.takes()).count(), 2 + 1 + 1, "two others, oneself, the subject");
+    assert_eq!(std::iter::from_fn(|| late.takes()).count(), 2 + 1 + 1, "two other occupants, self-presence, subject");
     world.nobody_receives_anything();
     send_groupchat(&late, "Have I not reason");
     for witch in [&crone, &hag] {

@@ -96,7 +96,7 @@ fn room_with_archiving_disabled_stores_no_messages() {
     send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     world.forget_received();
     hag.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
-    assert_eq!(std::iter::from_fn(|| hag.takes()).count(), 1, "the end of an empty page");
+    assert_eq!(std::iter::from_fn(|| hag.takes()).count(), 1, "only the IQ result, and no messages");
     assert!(!disco_query(&hag, ROOM, "info").contains("urn:xmpp:mam:2"));
 }
 
