@@ -5,7 +5,7 @@ use tokio::io::AsyncWriteExt;
 use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, header, tls_config};
 use super::{Client, HOSTS, Router, World, run};
 
-/// Logs in over TLS with `gap` before and after every element.
+/// Logs in over TLS with `whitespace` before and after every element.
 async fn log_in(mut client: Client, router: &mut Router, session: u64, gap: &str) {
     let steps = async {
         let header = header(HOSTS[0]);

@@ -31,7 +31,7 @@ impl Uplink {
                         self.add_peers();
                     }
                     Err(error) => {
-                        tracing::warn!(%name, %error, "cannot connect to a router at the configured address; retrying. Check cluster.join and DNS")
+                        tracing::warn!(%name, %error, "cannot connect to a seed router; retrying. Check cluster.join and DNS")
                     }
                 }
             }
