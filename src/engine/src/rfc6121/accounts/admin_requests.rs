@@ -6,7 +6,7 @@
 //! | `<subscription jid='' value=''/>` | Sets the subscription state of a roster item, on this side only |
 //! | `<message><body/><to/>…</message>` | Sends a message from the host. Bare JIDs get it durably, and full JIDs by fan-out |
 //! | `<provision/>` | Creates or updates the account of an external [`Identity`] |
-//! | `<set-provider provider=''>PASSWORD</set-provider>` | Moves the account to another provider. Only `internal` takes a password (base64) |
+//! | `<set-provider provider=''>PASSWORD</set-provider>` | Changes the account's provider. Only `internal` takes a password (base64) |
 //! | `<disable provider=''/>` | Ends the access of a user whom that provider no longer admits |
 //! | `<devices/>`, `<revoke id=''/>` | Lists the devices and counts the sessions; revokes one |
 //! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
