@@ -82,7 +82,7 @@ impl PrivateStorage {
 
     async fn get(&self, context: &mut Context<'_>, requested: Private) -> IqAnswer {
         if requested.elements.len() > self.config.elements_max {
-            let text = format!("A request can name {} elements.", self.config.elements_max);
+            let text = format!("A request may contain at most {} elements.", self.config.elements_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         // §2.3: one namespace at a time.

@@ -1,7 +1,7 @@
 //! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
 //!
-//! It searches user names and the vCard fields of `FIELDS`, by substring and without regard to case. The service caches those fields,
-//! because vCards with their photos are expensive to read, and accounts signal their changes.
+//! The service searches user names and the vCard fields of `FIELDS`, by substring and ignoring case. It caches those fields, because vCards
+//! with photos are expensive to read. When an account saves its vCard, it sends a signal that updates the cache.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! XEP-0065: SOCKS5 Bytestreams (version 1.8.2): the proxy's address, and the pairing of its connections.
 //!
-//! Connection managers hold the sockets. The two parties may reach different ones, so both report to the entity that is named by the
-//! stream's address, through [`Service::call`]. A pairing lives only in the memory of that entity's router, for a minute.
+//! Connection managers hold the sockets. The two parties may connect to different managers, so both managers report, through
+//! [`Service::call`], to the entity that is named after the stream's address. That entity's router keeps the pairing in memory only, for
+//! one minute.
 //!
 //! | request | response |
 //! |---|---|
@@ -35,7 +36,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const PAIRING_TIMEOUT_MS: u64 = 60_000;
-/// The most streams that wait for their activation at one router (P7).
+/// The maximum number of streams that await activation at one router (P7).
 const PAIRINGS_MAX: usize = 10_000;
 
 /// The settings from the server's `[proxy]` table.
@@ -105,7 +106,7 @@ impl Proxy {
                     .with("host", &self.config.host);
                 Ok(Some(Element::new(NAMESPACE, "query").with_child(host.with("port", self.config.port.to_string()))))
             }
-            // Only the requester's own activation leads to this entity.
+            // The stream's address is a hash that includes the requester's JID, so only the requester can activate the stream.
             (NAMESPACE, Some(stream)) if self.locate(stanza).as_deref() == Some(stream) => {
                 match self.pairings().get_mut(stream) {
                     Some(Pairing { has_second: true, is_active, .. }) => {

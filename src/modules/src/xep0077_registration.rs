@@ -129,7 +129,7 @@ impl IqHandler for OwnAccount {
             false if self.0.password_change => change_password(context, submitted).await,
             _ => {
                 Err(StanzaError::new(Condition::NotAllowed)
-                    .with_text("Only an administrator can do that at this server."))
+                    .with_text("On this server, only an administrator can make this change."))
             }
         }
     }

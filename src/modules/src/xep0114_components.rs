@@ -49,7 +49,8 @@ pub struct Component {
     pub delegations: Vec<String>,
 }
 
-/// The messages from `host` that tell a component of its grants. `None` if it is not one of this host's components.
+/// Builds the messages from `host` that announce a component's privileges and delegations. `None` if `domain` is not one of this host's
+/// components.
 pub fn grant_messages(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
     let component = config.components.external.iter().find(|it| it.address.as_str() == domain)?;
     let host = Jid::parse(host).ok()?;

@@ -29,7 +29,7 @@ use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError
 use crate::entity::inviter;
 use crate::xep0377_spam_reports::SpamReports;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 191,
     title: "Blocking Command",
@@ -64,7 +64,7 @@ impl Default for Config {
 }
 // ANCHOR_END: config
 
-/// The blocking module, with the module that handles spam reports in block requests.
+/// The blocking module: its configuration, and the optional module that handles spam reports in block requests.
 pub struct Blocking(pub Config, pub Option<Arc<SpamReports>>);
 
 // ANCHOR: register
@@ -91,7 +91,8 @@ impl Module for Blocking {
 struct BlockList(BTreeSet<String>);
 
 impl BlockList {
-    /// The account's list. Only a list with items is cached here: the engine remembers that an account has no rules.
+    /// Loads the account's block list. An empty list is not cached here, because the engine itself caches that an account has no filter
+    /// rules.
     async fn load(context: &mut Context<'_>) -> Result<Arc<Self>, StoreError> {
         if let Some(list) = context.account.cached::<Arc<Self>>() {
             return Ok(list.clone());
@@ -123,7 +124,7 @@ impl Rules for BlockList {
             (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| self.contains(&inviter)) => None,
             _ if !self.contains(peer) => return FilterDecision::Pass,
             (Direction::Outbound, _) => blocked_error(stanza),
-            // The subject ends a room's join sequence, whoever set it.
+            // The room's subject completes the join sequence, so it passes even if a blocked occupant has set it.
             (_, StanzaType::Message(MessageType::Groupchat))
                 if stanza.flags.has(Flags::JOIN_RESPONSE) && !stanza.flags.has(Flags::BODY) =>
             {
@@ -159,7 +160,7 @@ impl IqHandler for Blocking {
         let items = parse_items(&payload)?;
         let changed = match (payload.name(), items.is_empty()) {
             ("block", true) => {
-                return Err(StanzaError::new(Condition::BadRequest).with_text("Name at least one address to block."));
+                return Err(StanzaError::new(Condition::BadRequest).with_text("Specify at least one address to block."));
             }
             ("block", false) => &list.0 | &items,
             (_, true) => BTreeSet::new(),
@@ -180,9 +181,9 @@ impl IqHandler for Blocking {
 impl Blocking {
     async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
         let value: String = list.0.iter().flat_map(|jid| [jid, "\n"]).collect();
-        // A list that exceeds a since-lowered limit can still be shortened.
+        // A list that exceeds the limit, because the limit was lowered, can still be shortened.
         if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > BYTES_MAX) {
-            let text = format!("A block list can hold {} addresses and 256 KiB.", self.0.items_max);
+            let text = format!("The block list is limited to {} addresses and 256 KiB.", self.0.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let key = KEY.to_owned();

@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Secret, StanzaError};
 
 use crate::entity::hash_name;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 215,
     title: "External Service Discovery",
@@ -180,7 +180,7 @@ impl ExternalServices {
 impl IqHandler for ExternalServices {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if context.session.is_none() {
-            return Err(StanzaError::new(Condition::Forbidden).with_text("The services are for this host's users."));
+            return Err(StanzaError::new(Condition::Forbidden).with_text("Only this domain's users may use these services."));
         }
         let payload = request.payload()?;
         let criteria = if payload.name() == "services" {
@@ -189,7 +189,7 @@ impl IqHandler for ExternalServices {
             payload.child(NAMESPACE, "service").filter(|it| it.attribute("host").is_some())
         };
         let criteria = criteria.ok_or_else(|| {
-            StanzaError::new(Condition::BadRequest).with_text("Name the service by its host and type.")
+            StanzaError::new(Condition::BadRequest).with_text("Specify the service's host and type.")
         })?;
         let matches_criteria = |uri: &&ServiceUri| {
             let attributes = [

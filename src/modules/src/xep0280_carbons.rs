@@ -48,7 +48,7 @@ pub const SPEC: Spec = Spec {
     note: "deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages",
 };
 
-/// Set while a session wants copies.
+/// The session slot that is set while the session has carbons enabled.
 const ENABLED: Slot = Slot(280);
 
 /// The message carbons module.
@@ -104,7 +104,7 @@ impl Hook<OutboundMessage> for Carbons {
 impl Hook<MessageDelivered> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
         let has_original = |session: &Session| event.targets.iter().any(|target| target.key == session.key);
-        // Most accounts have no other session.
+        // Most accounts have only one session, and need no copies.
         let sessions = context.session_count();
         if sessions > 1 {
             remember_eligible(context, &event.stanza, Direction::Received);
@@ -127,10 +127,11 @@ impl Hook<MessageSent> for Carbons {
     }
 }
 
-/// How many eligible messages of an account are remembered.
+/// The number of carbon-eligible messages that are remembered per account, so that errors can be matched to them.
 const REMEMBERED_MAX: usize = 64;
 
-/// The account's latest eligible messages, by peer and id. An error need not echo the message that it answers (§6.1).
+/// Keys (peer and id) of the account's latest carbon-eligible messages. They are needed because an error does not have to echo the message
+/// that it answers (§6.1).
 #[derive(Default)]
 struct RecentEligible(VecDeque<dedup::KeyHash>);
 
@@ -210,7 +211,7 @@ fn send_copies(
     context.deliver_to_each(&targets, copy);
 }
 
-/// Whether a message is copied, by the table in the module's documentation.
+/// Whether a message is eligible for carbon copies (§6). The table at the top of this file lists the rules.
 fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
     /// The payloads that make a `normal` message part of a conversation.
     const CONVERSATION: [Flags; 5] = [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
@@ -294,7 +295,7 @@ mod tests {
         world.nobody_receives_anything();
     }
 
-    /// §7: a resource that receives the message under RFC 6121 needs no copy. A resource with negative priority does.
+    /// §7: a resource that receives the original under RFC 6121 gets no copy. A resource with negative priority gets one.
     #[test]
     fn bare_jid_message_is_copied_only_to_resources_that_do_not_receive_it() {
         let world = world();
@@ -451,7 +452,7 @@ mod tests {
             let romeo = world.online(ORCHARD);
             let field = log_in_with_carbons(&world, "romeo@example.net/field");
             world.hold_store();
-            // Too long for the error to echo.
+            // The body is too long for the error to echo it.
             romeo.sends(&format!("<message type='chat' id='m' to='{to}'><body>{}</body></message>", "x".repeat(5_000)));
             world.release_store();
             assert!(romeo.takes().is_some_and(|stanza| stanza.kind.is_error()), "{to}");

@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, Secret, StanzaError, StanzaType
 
 use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 355,
     title: "Namespace Delegation",
@@ -105,7 +105,7 @@ impl Delegation {
         Ok(())
     }
 
-    /// The response for the requester, if the wrapper's id is authentic.
+    /// Extracts the response for the requester from a component's wrapper IQ. `None` if the signature in the wrapper's id is invalid.
     async fn unwrap_response(&self, context: &Context<'_>, wrapper: &Envelope) -> Option<Envelope> {
         let (signature, fields) = wrapper.id.as_deref()?.strip_prefix(ID_PREFIX)?.split_once(':')?;
         let expected = self.sign(context, wrapper.from.as_ref()?, fields).await.ok()?;

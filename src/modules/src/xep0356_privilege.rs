@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use crate::xep0114_components::{Component, inner_stanza, wrap_forwarded};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 356,
     title: "Privileged Entity",
@@ -179,7 +179,7 @@ async fn send_request(
 
 struct ResponseForwarder {
     request: Envelope,
-    /// The id of a wrapped IQ.
+    /// The id of the inner IQ, if the component has sent a wrapped IQ.
     inner_id: Option<Box<str>>,
 }
 

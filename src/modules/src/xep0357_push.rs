@@ -1,7 +1,7 @@
 //! XEP-0357: Push Notifications (version 0.4.1).
 //!
-//! A registration belongs to the resource that made it. It is notified of a message unless that resource has an active session. That
-//! includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
+//! A push registration belongs to the resource that made it. Its app server is notified of each message unless that resource has an active
+//! session. This includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
 //!
 //! A session whose resource has a registration may hibernate, so a sleeping phone stays in its rooms.
 //!
@@ -29,7 +29,7 @@ use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError
 
 use crate::entity::{jid_attribute, parse_stored_xml};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 357,
     title: "Push Notifications",
@@ -52,7 +52,7 @@ pub(crate) const KEY: &str = "push";
 const TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;
-/// Maximum notifications per registration and [`TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
+/// Maximum notifications per registration within one [`TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
 const BURST_MAX: u8 = 8;
 
 /// Key `push`.
@@ -232,7 +232,7 @@ impl IqHandler for Push {
                     || (requested.target.node.is_some() && it.target != requested.target)
             });
         } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text("A push registration can have 4 KiB."));
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The push registration is larger than 4 KiB."));
         } else if all.0.last().is_some_and(|it| it.to_element() == requested.to_element()) {
             if let Some(session) = context.session {
                 allow_hibernation(context, session, &all).await;
@@ -356,7 +356,7 @@ impl Push {
     }
 }
 
-/// Handles a notification's response, and the end of its burst.
+/// Handles the app server's response to a notification, and the timer that ends a rate-limit period.
 struct FollowUp {
     push: Push,
     target: Target,
@@ -406,7 +406,7 @@ impl Hook<SessionActivity> for Push {
     }
 }
 
-/// Ends a burst, and sends one more notification if the rate limit has suppressed any.
+/// Ends a rate-limit period, and sends one more notification if the limit has suppressed any.
 #[async_trait]
 impl Hook<Timer> for FollowUp {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {

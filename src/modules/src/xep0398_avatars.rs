@@ -1,8 +1,8 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
 //!
-//! The PEP avatar (XEP-0084) is the account's avatar. A vCard's photo is published there, a vCard is read with the PEP avatar as its photo,
-//! and presence gets its hash (XEP-0153). Readers without access to the avatar's nodes see no photo. An entity that has received the user's
-//! directed presence, such as a room, counts as a presence subscriber.
+//! The PEP avatar (XEP-0084) is the account's avatar. Saving a vCard publishes its photo to PEP, reading a vCard returns the PEP avatar as
+//! its photo, and presence carries the avatar's hash (XEP-0153). Readers without access to the avatar's nodes see no photo. An entity that
+//! has received the user's directed presence, such as a room, counts as a presence subscriber.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::xep0163_pep::{Conversions, Import, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 398,
     title: "User Avatar to vCard-Based Avatars Conversion",
@@ -70,7 +70,7 @@ impl Module for Avatars {
     }
 }
 
-/// The data and the metadata of a vCard's photo, if it has one.
+/// Converts a vCard's photo into the PEP avatar's data and metadata items. Empty if the vCard has no photo.
 fn publications(card: &Element) -> Vec<Publication> {
     let photo = card.child(ns::VCARD, "PHOTO");
     let text = |name| photo.and_then(|photo| photo.child(ns::VCARD, name)).map(Element::text);
@@ -191,7 +191,7 @@ impl Avatars {
 #[async_trait]
 impl Hook<OutboundPresence> for Avatars {
     async fn on(&self, context: &mut Context<'_>, OutboundPresence { stanza }: &mut OutboundPresence) -> Flow {
-        // Presence must not wait for the database, nor fail with it.
+        // Presence must not wait for an unavailable database, so it is sent without the avatar's hash.
         if context.store().is_away() {
             return Flow::Continue;
         }

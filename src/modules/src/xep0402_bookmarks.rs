@@ -17,7 +17,7 @@ use crate::xep0163_pep::{Conversions, Import, Mirror, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 402,
     title: "PEP Native Bookmarks",
@@ -124,7 +124,8 @@ fn by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str
     groups
 }
 
-/// The native bookmark after a legacy client has saved it. Such clients drop unknown extensions, so the earlier ones are kept (§3.4).
+/// Builds the native bookmark from one that a legacy client has saved. Such clients drop unknown extensions, so the earlier ones are kept
+/// (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE, "extensions"));
     let (kept, mut changed) = (by_name(old.into_iter().flat_map(Element::children)), by_name(conference.children()));

@@ -52,7 +52,7 @@ pub(crate) trait Extension: Send + Sync {
     /// Called before a vCard is stored.
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
 
-    /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back.
+    /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back, such as the avatar.
     async fn shorten(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }
@@ -91,7 +91,7 @@ impl VCards {
             false => Change::DataPut { key: KEY.into(), value: stored.to_bytes(ns::CLIENT) },
         };
         if matches!(&change, Change::DataPut { value, .. } if value.len() > self.bytes_max) {
-            let text = format!("A vCard may have {} bytes.", self.bytes_max);
+            let text = format!("The vCard is larger than {} bytes.", self.bytes_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         for extension in &self.extensions {
@@ -162,7 +162,7 @@ mod tests {
         World::new(vec![Arc::new(VCards::new(&Config { bytes_max, ..Config::default() }))])
     }
 
-    /// §3.1 to §3.3: the owner writes, everybody reads.
+    /// §3.1 to §3.3: only the owner can write a vCard, and everybody can read it.
     #[test]
     fn vcard_is_writable_by_owner_and_readable_by_everyone() {
         let world = world(1000);

@@ -41,7 +41,7 @@ impl Affiliation {
     }
 }
 
-/// Whether someone may subscribe and retrieve items.
+/// Whether a user may subscribe to a node and retrieve its items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
     Granted,

@@ -1,4 +1,4 @@
-//! The administrators' commands for the service's nodes. They reach a node with the requests of XEP-0060, in the service's own name.
+//! The administrators' commands for the service's nodes. Each command sends XEP-0060 requests to the node from the service's own JID.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -26,7 +26,7 @@ typed_form!(Configuration {
     persist_items: bool = "pubsub#persist_items",
     /// The most items to store, or max.
     max_items: String = "pubsub#max_items",
-    /// What publishing to a full node does.
+    /// The action when an item is published to a full node.
     #[schemars(extend("enum" = ["discard-oldest", "retract-oldest", "reject", null]))]
     publish_node_full: String = "pubsub#publish_node_full",
     /// Seconds after which an item expires, or max.
@@ -53,7 +53,7 @@ typed_form!(Configuration {
     /// When the last item is sent.
     #[schemars(extend("enum" = ["never", "on_sub", "on_sub_and_presence", null]))]
     send_last_published_item: String = "pubsub#send_last_published_item",
-    /// Whom replies go to. publisher also reveals each item's publisher.
+    /// The recipient of replies. The value publisher also reveals each item's publisher.
     #[schemars(extend("enum" = ["owner", "publisher", null]))]
     itemreply: String = "pubsub#itemreply",
 });

@@ -20,7 +20,7 @@ use crate::entity::{hash_name, parse_boolean, parse_stored_xml};
 use crate::paging;
 use crate::refusal::Refusal;
 
-/// How many items one request may name.
+/// The maximum number of item ids in one request.
 const IDS_MAX: usize = 100;
 
 /// A published item.
@@ -65,7 +65,7 @@ fn requested_ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
     let items = request.verb.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
     let ids = ids.ok_or_else(|| error(Condition::BadRequest, "item-required"))?;
-    if ids.len() > IDS_MAX { Err(bad_request("A request can name 100 items.")) } else { Ok(ids) }
+    if ids.len() > IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
 }
 
 impl Transaction<'_> {
@@ -111,7 +111,7 @@ impl Transaction<'_> {
             [] => return Ok(None),
             [_] if !is_persistent && !has_payloads => return refuse("item-forbidden"),
             [item] if item.is(ns::PUBSUB, "item") => item,
-            _ => return Err(bad_request("A request publishes one <item/>.")),
+            _ => return Err(bad_request("A publish request must contain exactly one <item/>.")),
         };
         let limit = node.options.count("max_payload_size", self.profile.limits.item_bytes_max);
         match item.children().collect::<Vec<_>>()[..] {
@@ -121,7 +121,7 @@ impl Transaction<'_> {
             [] if has_payloads => refuse("payload-required"),
             [payload] if payload.to_bytes("").len() as u64 > limit => {
                 Err(error(Condition::NotAcceptable, "payload-too-big")
-                    .with_text(format!("A payload can have {limit} bytes.")))
+                    .with_text(format!("The payload is larger than {limit} bytes.")))
             }
             [] | [_] => Ok(Some(item)),
             _ => refuse("invalid-payload"),
@@ -163,7 +163,7 @@ impl Transaction<'_> {
         self.add_node(context, name, &self.address.clone(), self.profile.defaults(name).with_preset(preset))
     }
 
-    /// Stores an item as the node's newest, within the quotas, and announces it.
+    /// Stores an item as the node's newest, within the quotas, and notifies the subscribers.
     pub(crate) async fn put_item(
         &mut self,
         context: &mut Context<'_>,
@@ -185,7 +185,7 @@ impl Transaction<'_> {
         self.announce(context, name, event).await
     }
 
-    /// Makes room for the item `id` with a retraction, if the node is full and configured to do that.
+    /// Retracts the oldest item to make room for the item `id`, if the node is full and its `publish_node_full` is `retract-oldest`.
     async fn retract_oldest(&mut self, context: &mut Context<'_>, name: &str, id: &str) -> Result<(), Refusal> {
         let options = &self.node(name)?.options;
         if options.get("publish_node_full") != "retract-oldest" {
@@ -227,7 +227,7 @@ impl Transaction<'_> {
         self.keep_newest(name, max_items.min(unexpired))?;
         if is_full {
             return Err(
-                error(Condition::Conflict, "node-full").with_text(format!("A node can hold {max_items} items."))
+                error(Condition::Conflict, "node-full").with_text(format!("The node can hold at most {max_items} items."))
             );
         }
         self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_items(all))

@@ -16,11 +16,11 @@ use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
 use crate::entity::hash_name;
 use crate::refusal::Refusal;
 
-/// Marks a `<create/>` whose node name the service has chosen, and which the result must therefore name.
+/// The attribute that marks a `<create/>` for an instant node. The service has chosen the node's name, so the result must include it.
 pub(super) const INSTANT: &str = "instant";
 
 pub(super) fn too_many_nodes(limit: u64, holder: &str) -> Refusal {
-    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{holder} can have {limit} nodes."))
+    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{holder} can have at most {limit} nodes."))
 }
 
 impl Transaction<'_> {
@@ -50,7 +50,7 @@ impl Transaction<'_> {
         form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.check_limits(&self.profile.limits))
     }
 
-    /// Adds a node. Checks the permission and the node quota only for PEP; the service checks its own separately.
+    /// Adds a node. For PEP, this also checks the creator's permission and the node quota. The pubsub service checks both separately.
     pub(super) fn add_node(
         &mut self,
         context: &Context<'_>,

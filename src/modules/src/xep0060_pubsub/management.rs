@@ -67,7 +67,7 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// Changes a subscription for an owner, and tells the subscriber (§8.8.4).
+    /// Changes a subscription at an owner's request, and notifies the subscriber (§8.8.4).
     async fn set_subscription(
         &mut self,
         context: &mut Context<'_>,

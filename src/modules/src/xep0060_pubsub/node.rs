@@ -52,7 +52,7 @@ pub(super) struct Node {
     pub(super) index: Option<Vec<ItemEntry>>,
 }
 
-/// A bare JID's relation to one node.
+/// A bare JID's affiliation with one node, and its subscriptions to that node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Member {
     pub(super) affiliation: Affiliation,

@@ -13,7 +13,7 @@ use super::node::Node;
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
 
-/// A message about a node.
+/// A notification message about a node, with its recipients.
 pub(crate) struct Notification {
     pub(crate) node: String,
     pub(crate) message: Envelope,
@@ -24,7 +24,7 @@ pub(crate) struct Notification {
 }
 
 impl Notification {
-    /// The message that carries a notification's content.
+    /// Builds the `<message/>` that carries a notification's content.
     pub(crate) fn message(from: BareJid, kind: MessageType, content: Bytes) -> Envelope {
         let payload = Some(Name::new(ns::PUBSUB_EVENT, "event"));
         Envelope { content, payload, flags: Flags::OTHER, ..Envelope::new(StanzaType::Message(kind)) }.with_from(from)
@@ -89,7 +89,7 @@ impl Transaction<'_> {
         let subscriptions = node.members.values().flat_map(|member| &member.subscriptions);
         let subscribers =
             subscriptions.filter(|it| it.delivers && it.is_active(now)).map(|it| it.jid.clone()).collect();
-        // Under these models, only a change of affiliation can end access, and that ends the subscription too.
+        // Under these access models, a subscriber loses access only through a change of affiliation, which also ends the subscription.
         let skips_access_check = matches!(node.options.model(), AccessModel::Open | AccessModel::Authorize);
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
@@ -111,7 +111,7 @@ impl Transaction<'_> {
         Ok(owners.cloned().map(Jid::from).collect())
     }
 
-    /// Tells `to` of a subscription's new state (§8.8.4), and the owners too if the node has `notify_sub`.
+    /// Notifies `to` of a subscription's new state (§8.8.4), and the owners too if the node has `notify_sub`.
     pub(super) fn announce_subscription(
         &mut self,
         name: &str,

@@ -22,7 +22,7 @@ enum Kind {
     Texts,
     Jids,
     Flag,
-    /// An option of a feature that Vesta lacks. It can only be off or empty, and no form offers it.
+    /// An option for a feature that Vesta does not implement. Its value must be false or empty, and forms omit it.
     Unsupported,
     Choice(&'static [&'static str]),
     /// A positive number, or `max`.
@@ -36,18 +36,18 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("description",              Kind::Text,  "",      "Description"),
     ("type",                     Kind::Text,  "",      "Type of the payloads, such as their namespace"),
     ("language",                 Kind::Text,  "",      "Language"),
-    ("contact",                  Kind::Jids,  "",      "Whom to contact with questions"),
-    ("body_xslt",                Kind::Text,  "",      "URL of an XSL transformation with which clients can make a message body of a payload"),
-    ("dataform_xslt",            Kind::Text,  "",      "URL of an XSL transformation with which clients can make a data form of a payload"),
+    ("contact",                  Kind::Jids,  "",      "Contact addresses"),
+    ("body_xslt",                Kind::Text,  "",      "URL of an XSLT that converts payloads to message bodies"),
+    ("dataform_xslt",            Kind::Text,  "",      "URL of an XSLT that converts payloads to data forms"),
     ("access_model",             Kind::Choice(&["open", "presence", "roster", "authorize", "whitelist"]), "open", "Who may subscribe and retrieve items"),
     ("roster_groups_allowed",    Kind::Texts, "",      "Roster groups with access"),
     ("publish_model",            Kind::Choice(&["publishers", "subscribers", "open"]), "publishers", "Who may publish"),
     ("subscribe",                Kind::Flag,  "1",     "Allow subscriptions"),
     ("persist_items",            Kind::Flag,  "1",     "Store items"),
-    ("max_items",                Kind::Count, "100",   "Most items to store"),
-    ("publish_node_full",        Kind::Choice(&["discard-oldest", "retract-oldest", "reject"]), "discard-oldest", "What publishing to a full node does"),
+    ("max_items",                Kind::Count, "100",   "Maximum number of items to store"),
+    ("publish_node_full",        Kind::Choice(&["discard-oldest", "retract-oldest", "reject"]), "discard-oldest", "Action when the node is full"),
     ("item_expire",              Kind::Count, "max",   "Seconds after which an item expires"),
-    ("max_payload_size",         Kind::Count, "max",   "Largest payload in bytes"),
+    ("max_payload_size",         Kind::Count, "max",   "Maximum payload size in bytes"),
     ("deliver_notifications",    Kind::Flag,  "1",     "Send notifications"),
     ("deliver_payloads",         Kind::Flag,  "1",     "Include payloads in notifications"),
     ("notify_config",            Kind::Flag,  "0",     "Notify of configuration changes"),
@@ -61,14 +61,15 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("children",                 Kind::Unsupported,   "0",     ""),
     ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
     ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
-    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Whom replies go to; publisher also reveals each item's publisher"),
+    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Recipient of replies (publisher also reveals each item's publisher)"),
     ("node_type",                Kind::Choice(&["leaf"]), "leaf", "Node type"),
 ];
 
-/// Options by name, without the prefix `pubsub#`.
+/// Predefined option values, as (name, value) pairs. The names omit the prefix `pubsub#`.
 pub(crate) type Preset = &'static [(&'static str, &'static str)];
 
-/// The values that differ from the table's defaults. Stored nodes rely on those defaults, so they must not change.
+/// A node's options, holding only the values that differ from the defaults in `FIELDS`. Stored nodes rely on those defaults, so they must
+/// not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Options(BTreeMap<&'static str, Vec<String>>);
 
@@ -115,13 +116,13 @@ impl Options {
         }
     }
 
-    /// The options after a submitted form. Unknown fields are ignored.
+    /// Returns these options with a submitted form's values applied. Unknown fields are ignored.
     pub(super) fn changed_by(&self, form: &Form) -> Result<Self, Refusal> {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = field_definition(field) else { continue };
             let fault = if matches!(kind, Kind::Unsupported) {
-                "can only be off at this server"
+                "cannot be enabled on this server"
             } else {
                 "has an invalid value"
             };
@@ -134,7 +135,7 @@ impl Options {
         Ok(changed)
     }
 
-    /// Refuses counts above the quotas.
+    /// Fails if `max_items` or `max_payload_size` exceeds its configured limit.
     pub(super) fn check_limits(self, limits: &Limits) -> Result<Self, Refusal> {
         for (name, limit) in [("max_items", limits.items_max), ("max_payload_size", limits.item_bytes_max)] {
             if self.0.contains_key(name) && self.get(name).parse().is_ok_and(|count: u64| count > limit) {
@@ -156,14 +157,14 @@ impl Options {
             });
             if !is_met {
                 let text =
-                    format!("The node does not have this value for {}.", field.name.as_deref().unwrap_or_default());
+                    format!("The node's configuration does not match the publish option {}.", field.name.as_deref().unwrap_or_default());
                 return Err(error(Condition::Conflict, "precondition-not-met").with_text(text));
             }
         }
         Ok(())
     }
 
-    /// The form to fill in, or with `FormKind::Result` the current values.
+    /// Builds the configuration form to fill in, or a form with only the current values for `FormKind::Result`.
     pub(super) fn to_form(&self, kind: FormKind) -> Form {
         let field = |(name, option_kind, _, label): &(&str, Kind, &str, &str)| {
             let (field_kind, choices) = match option_kind {
@@ -195,7 +196,7 @@ impl Options {
             .fold(Form::of_type(kind, FORM_TYPE), Form::with)
     }
 
-    /// Only the values that differ from the defaults, for the store.
+    /// Builds the form that is stored, with only the values that differ from the defaults.
     pub(super) fn to_changes(&self) -> Form {
         let fields = self.0.iter().map(|(name, values)| Field::new(&format!("{PREFIX}{name}"), values.clone()));
         fields.fold(Form::new(FormKind::Submit), Form::with)

@@ -60,7 +60,7 @@ fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
     is_creator.then(|| Element::new(INTERNAL_NAMESPACE, "erase").with("jid", account.as_str()))
 }
 
-/// The start tag of a stored item, up to the end of its publisher.
+/// The prefix of every stored item from this publisher: the start tag, up to the end of its `publisher` attribute.
 fn item_head(publisher: &BareJid) -> Vec<u8> {
     let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published: Timestamp(0) };
     let bytes = item.to_bytes();

@@ -16,7 +16,7 @@ pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
     (collection(node).len() + entry.key.len()) as u64 + entry.bytes
 }
 
-/// The bytes that are stored besides the items.
+/// The size in bytes of the stored nodes and members, excluding items.
 #[derive(Clone, Copy)]
 pub(super) struct Overhead {
     nodes: u64,
@@ -40,7 +40,7 @@ impl Transaction<'_> {
         Overhead { nodes: self.node_bytes(), members: self.state.nodes.iter().map(members).sum::<usize>() as u64 }
     }
 
-    /// The size of all items.
+    /// Returns the total size of all items in bytes, and loads it from the store if it is not cached.
     pub(super) async fn load_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
         match self.state.bytes {
             Some(bytes) => Ok(bytes),
@@ -53,7 +53,7 @@ impl Transaction<'_> {
         let limit = self.profile.limits.bytes_max;
         match bytes + self.node_bytes() > limit {
             true => Err(quota_exceeded(format!(
-                "The items can have {limit} bytes in total, with their ids and their nodes."
+                "The items, with their ids and nodes, would exceed the quota of {limit} bytes."
             ))),
             false => Ok(()),
         }
@@ -63,7 +63,7 @@ impl Transaction<'_> {
     pub(super) async fn check_growth(&mut self, context: &Context<'_>, before: Overhead) -> Result<(), Refusal> {
         let (after, limit) = (self.overhead(), self.profile.limits.bytes_max);
         if after.members > before.members.max(limit) {
-            return Err(quota_exceeded(format!("The subscriptions and affiliations can have {limit} bytes in total.")));
+            return Err(quota_exceeded(format!("The subscriptions and affiliations would exceed {limit} bytes.")));
         }
         if after.nodes > before.nodes {
             let bytes = self.load_bytes(context).await?;

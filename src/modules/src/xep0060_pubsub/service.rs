@@ -24,7 +24,7 @@ use crate::entity::{hash_name, jid_attribute, parse_stored_xml, values_by_accoun
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 
-/// The namespace of requests between the service's own parts.
+/// The namespace of the internal requests that the service sends to its nodes' entities.
 pub(super) const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
@@ -121,7 +121,7 @@ impl Pubsub {
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
     }
 
-    /// §8.1.2: names an instant node, and routes the request on to its entity.
+    /// §8.1.2: generates a name for an instant node, and forwards the request to that node's entity. Returns `false` for other stanzas.
     fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         let Some(mut pubsub) =
             stanza.payload_element().ok().flatten().filter(|_| stanza.kind == StanzaType::Iq(IqType::Set))
@@ -202,7 +202,7 @@ impl Pubsub {
             return Ok(());
         }
         Err(error(Condition::PolicyViolation, "too-many-subscriptions")
-            .with_text(format!("An account can be subscribed to {limit} nodes.")))
+            .with_text(format!("An account can subscribe to at most {limit} nodes.")))
     }
 
     async fn handle_service_request(
@@ -295,7 +295,7 @@ impl Pubsub {
         account: &BareJid,
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
-        // A delayed request may arrive after the name has a new owner.
+        // A delayed request may arrive after someone has registered the removed account's name again.
         if context.store().is_removal_pending(account).await? {
             let mut nodes = Transaction::open(context, &self.profile).await?;
             nodes.remove_account(context, account).await?;

@@ -48,7 +48,7 @@ fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Re
     Ok(subscription)
 }
 
-/// The answer to a request for one's own subscriptions or affiliations, from the member records by node name.
+/// Builds the answer to a user's request for their own subscriptions or affiliations. `members` holds the user's record per node.
 pub(super) fn memberships_result(verb: &Element, members: &[(String, Member)], now: Timestamp) -> Element {
     let mut list = Element::new(ns::PUBSUB, verb.name()).with_optional("node", verb.attribute("node"));
     for (node, member) in members.iter().filter(|(node, _)| verb.attribute("node").is_none_or(|asked| asked == node)) {
@@ -128,7 +128,7 @@ impl Transaction<'_> {
         })
     }
 
-    /// The requester's subscription that a request names.
+    /// Returns the requester's subscription for the `jid` and `node` attributes of the request.
     fn named_subscription(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Subscription, Refusal> {
         let jid = request.verb.attribute("jid").ok_or_else(|| error(Condition::BadRequest, "jid-required"))?;
         let jid = Jid::parse(jid).map_err(|_| error(Condition::BadRequest, "invalid-jid"))?;

@@ -10,7 +10,7 @@ use crate::transcript::{assert_iq_response, assert_receives, between, form, onli
 const SERVICE: &str = "pubsub.example.com";
 const OK: &str = "'result'";
 
-/// Wraps a request. One that starts with `owner:` is in the owner's namespace.
+/// Wraps a request in `<pubsub/>`. The prefix `owner:` selects the `pubsub#owner` namespace.
 fn wrap(request: &str) -> String {
     let (namespace, request) =
         request.strip_prefix("owner:").map_or((ns::PUBSUB, request), |rest| (ns::PUBSUB_OWNER, rest));

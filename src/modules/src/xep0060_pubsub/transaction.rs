@@ -58,7 +58,7 @@ pub(super) struct State {
     is_stored: bool,
 }
 
-/// A request, with its payload split up.
+/// A parsed pubsub request.
 pub(super) struct Request<'a> {
     pub(super) from: &'a Jid,
     pub(super) pubsub: &'a Element,
@@ -100,7 +100,7 @@ pub(super) fn wrap_in_pubsub(child: Element) -> Option<Element> {
 /// the transaction is dropped instead, the next one reloads the state.
 pub(crate) struct Transaction<'p> {
     pub(super) profile: &'p Profile,
-    /// The account or the service's domain.
+    /// The address that hosts the nodes: the account's JID for PEP, or the service's domain.
     pub(super) address: BareJid,
     pub(super) state: State,
     pub(super) changes: Vec<Change>,
@@ -167,7 +167,7 @@ impl<'p> Transaction<'p> {
             (true, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
             (true, "affiliations", _) => self.manage_affiliations(request, is_set),
             (_, "collection", _) => Err(unsupported("collections")),
-            _ => Err(bad_request("XEP-0060 has no such request.")),
+            _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
         if let Some(before) = before.filter(|_| self.nodes_changed || !self.members_changed.is_empty()) {
             self.check_growth(context, before).await?;
@@ -234,7 +234,7 @@ impl<'p> Transaction<'p> {
         self.state.nodes.get_mut(name).ok_or(Condition::ItemNotFound.into())
     }
 
-    /// Whether `jid` owns every node here.
+    /// Whether `jid` owns every node in this transaction, as the hosting account or as an administrator.
     pub(super) fn owns_all_nodes(&self, jid: &Jid) -> bool {
         jid.bare_str() == self.address.as_str()
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
@@ -258,7 +258,7 @@ impl<'p> Transaction<'p> {
         }
     }
 
-    /// The access of each of these JIDs to a node.
+    /// Returns the read access that each of these JIDs has to a node.
     pub(super) async fn accesses(
         &self,
         context: &mut Context<'_>,
@@ -309,7 +309,7 @@ impl<'p> Transaction<'p> {
         }
     }
 
-    /// Whether `jid` has an affiliation or a subscription with any node here.
+    /// Whether `jid` has a subscription, or an affiliation other than outcast, with any node in this transaction.
     pub(crate) fn has_member(&self, jid: &Jid) -> bool {
         self.state
             .nodes

@@ -1,8 +1,8 @@
 //! XEP-0115 and XEP-0390: Entity Capabilities.
 //!
-//! Advertises the server's own capabilities in the stream features, and finds out which nodes' notifications a session wants. It looks
-//! in the account's cache, then in the router's, then in the database, which all routers share, and only then asks the client. Only
-//! answers that match their hash are shared.
+//! Advertises the server's own capabilities in the stream features, and finds out from which PEP nodes a session wants notifications. The
+//! lookup tries the account's cache, the router's cache, the database, and finally the client itself. A client's answer enters the router's
+//! cache and the database only if it matches the advertised hash.
 
 mod hashes;
 pub(crate) mod remote;
@@ -25,7 +25,7 @@ use hashes::AdvertisedCaps;
 
 pub use crate::switch::Switch as Config;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 115,
     title: "Entity Capabilities",
@@ -53,7 +53,7 @@ const STORED_MAX: usize = 8;
 const NODES_MAX: usize = 128;
 const NODE_BYTES_MAX: usize = 256;
 
-/// The nodes whose notifications a session wants.
+/// The PEP nodes from which a session wants notifications (its `+notify` features).
 pub(crate) type Interests = Arc<BTreeSet<String>>;
 
 /// Receives the PEP nodes whose notifications a session has newly requested.
@@ -102,7 +102,7 @@ impl Module for Capabilities {
     }
 }
 
-/// The disco nodes that the server's capabilities name.
+/// The disco nodes under which the server advertises its own capabilities.
 struct OwnNodes(Vec<String>);
 
 #[async_trait]

@@ -1,9 +1,9 @@
 //! Property tests of P1–P3 for one sender and one recipient. However the recipient's connects and disconnects interleave with the steps of
 //! a slow store, no message is reordered, lost, or delivered twice to one session.
 //!
-//! Order holds per address: the bare JID and the full JID are separate. With an archive, a message that is not archived (a receipt, for
-//! example) is stored only once no session takes it, so it may follow messages that were archived in the meantime. The tests therefore
-//! check the order of archived messages if there is an archive, and of all messages otherwise.
+//! Order is guaranteed per address, so the bare JID and the full JID are checked separately. With an archive, a message that is not
+//! archived (a receipt, for example) is stored only after it could not be delivered, so it may follow messages that were archived in the
+//! meantime. The tests therefore check the order of archived messages if there is an archive, and of all messages otherwise.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ enum Step {
 enum Kind {
     /// The message is archived.
     Archived,
-    /// The message is not archived, but is stored as an offline message if no session takes it.
+    /// The message is not archived, but is stored as an offline message if no session receives it.
     OfflineOnly,
 }
 
@@ -70,10 +70,10 @@ struct Conversation {
 impl Conversation {
     /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
     fn record_delivery(&mut self, number: usize) -> TestCaseResult {
-        prop_assert!(self.seen_in_session.insert(number), "{} came twice in one session", number);
+        prop_assert!(self.seen_in_session.insert(number), "message {} was delivered twice in one session", number);
         if self.seen.insert(number) && self.sent[number].0 == self.ordered_kind {
             let later = self.seen.range(number + 1..).find(|other| self.sent[**other] == self.sent[number]);
-            prop_assert_eq!(later, None, "came before {}", number);
+            prop_assert_eq!(later, None, "a later message was delivered before message {}", number);
         }
         Ok(())
     }

@@ -1,10 +1,10 @@
 //! XEP-0160: Best Practices for Handling Offline Messages (version 1.0.1), with the delay stamps of XEP-0203.
 //!
-//! This module decides which messages are stored as offline messages. A message that no resource takes goes into the account's message
-//! store. The engine flushes offline messages to the first session that sends presence with a non-negative priority (§2), in arrival order
-//! and stamped with their arrival time. A message stops being an offline message only after it was flushed and a second copy exists
-//! elsewhere. A failure between the two steps loses no message, and a session that has received one is not sent it again. If a client
-//! reads the archive before it sends that presence, the messages that it found there are not flushed to it.
+//! This module decides which messages are stored as offline messages. A message that cannot be delivered to any resource goes into the
+//! account's message store. The engine flushes offline messages to the first session that sends presence with a non-negative priority (§2),
+//! in arrival order and stamped with their arrival time. A message stops being an offline message only after it was flushed and a second
+//! copy exists elsewhere. A failure between the two steps loses no message, and a session that has received one is not sent it again. If a
+//! client reads the archive before it sends that presence, the messages that it found there are not flushed to it.
 //!
 //! | message (§3) | handling |
 //! |---|---|
@@ -86,7 +86,7 @@ pub struct OfflineMessages {
     messages_max: u64,
 }
 
-/// The handling of a message that no session takes.
+/// The handling of a message that cannot be delivered to any session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Disposition {
     Store,
@@ -107,7 +107,7 @@ impl OfflineMessages {
         if offline_count < self.messages_max {
             return Ok(true);
         }
-        // Another domain can invent any number of senders, so remote senders get only half of the reserve beyond the limit.
+        // A remote domain can invent any number of senders, so remote senders may use only half of the extra capacity above the limit.
         let is_local = sender.as_ref().is_some_and(|sender| sender.domain() == context.host.domain);
         let (reserve, share) = (self.messages_max / if is_local { 1 } else { 2 }, self.messages_max / 10);
         let mut counts = cached.map(|it| it.counts).unwrap_or_default();

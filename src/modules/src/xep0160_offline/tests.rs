@@ -176,7 +176,7 @@ fn offline_messages_spanning_several_pages_arrive_in_order() {
     world.nobody_receives_anything();
 }
 
-/// P2: after a leader failure, no more messages are in doubt than the receiving sessions can deduplicate.
+/// P2: after a leader failure, at most one page of messages may be flushed again, which the receiving sessions can deduplicate.
 #[test]
 fn flush_marks_each_page_delivered_before_reading_the_next() {
     let world = world(500);

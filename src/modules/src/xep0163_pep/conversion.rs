@@ -27,7 +27,8 @@ pub(crate) struct Publication {
     pub(crate) payload: Element,
 }
 
-/// Converts one of an account's values when its nodes are first used. The value stays in the store.
+/// A one-time conversion of an account's legacy stored value into PEP items, run when its nodes are first used. The value stays in the
+/// store.
 pub(crate) struct Import {
     pub(crate) key: &'static str,
     pub(crate) convert: fn(&Element) -> Vec<Publication>,
@@ -36,7 +37,7 @@ pub(crate) struct Import {
 /// The ids and payloads that a node should have.
 pub(crate) type Contents = Vec<(String, Element)>;
 
-/// Updates the node `to` whenever the items of `from` change.
+/// A rule that updates the node `to` whenever the items of the node `from` change.
 pub(crate) struct Mirror {
     pub(crate) from: &'static str,
     pub(crate) to: &'static str,

@@ -41,7 +41,7 @@ use crate::xep0115_caps::{Capabilities, InterestListener, Interests, remote};
 
 pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 163,
     title: "Personal Eventing Protocol",
@@ -391,7 +391,7 @@ impl DiscoNodes for Pep {
         match answer {
             Ok(answer) => Ok(Some(answer)),
             Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => Err(refusal.into()),
-            // Disco then answers as for a node that does not exist.
+            // Service discovery then answers as if the node did not exist.
             Err(_) => Ok(None),
         }
     }
@@ -409,7 +409,8 @@ impl DiscoNodes for Pep {
 
 #[async_trait]
 impl Hook<GranteeRemoved> for Pep {
-    /// Removes a deleted account from the nodes. One record holds its relations to all nodes, so its bans must be separated from the rest.
+    /// Removes a deleted account's affiliations and subscriptions, but keeps its bans. One stored record holds all three, so the record is
+    /// rewritten instead of deleted.
     async fn on(&self, context: &mut Context<'_>, event: &mut GranteeRemoved) -> Flow {
         if !context.routes.is_host(context.account.jid.domain()) {
             return Flow::Continue;

@@ -26,7 +26,7 @@ use super::{Config, PAGE_MAX};
 /// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
-/// How many ids one query may name.
+/// The maximum number of message ids in one query.
 const IDS_MAX: usize = 500;
 
 /// The disco feature for full-text search (XEP-0431).
@@ -186,7 +186,7 @@ impl QueryHandler {
         })
     }
 
-    /// §4.1.3, §4.3.2: fails with `item-not-found` if a named id is not in the archive.
+    /// §4.1.3, §4.3.2: fails with `item-not-found` if a requested id is not in the archive.
     async fn check_ids_exist(
         &self,
         context: &Context<'_>,
@@ -210,8 +210,8 @@ impl QueryHandler {
     }
 }
 
-/// The id up to which offline messages need not be flushed after this page, because the client has read them in the archive or had them
-/// already. `None` if the query skips messages, or if nothing depends on the id yet.
+/// The id of the newest message that the client has after this page, either from the archive or from before. Offline messages up to that id
+/// need not be flushed. `None` if the query skips messages, or if the id is not needed yet.
 async fn newest_read_id(
     context: &mut Context<'_>,
     session: &Session,

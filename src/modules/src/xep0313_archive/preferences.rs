@@ -38,7 +38,7 @@ pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks)
 /// Whether the account's preferences allow archiving messages to and from `peer`.
 ///
 /// # Errors
-/// A store error, if the required data is not cached yet.
+/// Fails if the preferences or the roster are not cached and cannot be read from the store.
 pub(super) async fn allow_archiving(
     context: &mut Context<'_>,
     default: Policy,

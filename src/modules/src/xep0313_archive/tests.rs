@@ -215,11 +215,11 @@ fn a_page_is_no_larger_than_the_server_allows() {
     world.forget_received();
     send_query(&juliet, &rsm_set(&format!("<after>{}</after>", archive_id_at(5_000))));
     let large = juliet.takes().map(|result| result.content.len());
-    assert!(large.is_some_and(|bytes| bytes > 300 * 1024), "one message is a page, however large");
+    assert!(large.is_some_and(|bytes| bytes > 300 * 1024), "a page has at least one message, however large");
     expect_fin(&juliet, false, &[6]);
 }
 
-/// §4.1.3, §4.3.2, XEP-0059 §2.4 and §3, RFC 6120 §8.3.3.1.
+/// Invalid queries get the errors that §4.1.3, §4.3.2, XEP-0059 §2.4 and §3, and RFC 6120 §8.3.3.1 specify.
 #[test]
 fn invalid_queries_are_rejected_with_specific_errors() {
     let world = world(Config::default());
@@ -371,7 +371,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
         let account = BareJid::parse("juliet@example.com").expect("a JID");
         let before = world.store().stored_messages(&account).len();
         send_chat(from, "juliet@example.com", "Hi");
-        juliet.takes().expect("it is delivered in any case");
+        juliet.takes().expect("the message is delivered even if it is not archived");
         world.store().stored_messages(&account).len() - before == 1
     };
     get(&prefs("always", "", ""));
@@ -381,7 +381,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
     world.forget_caches();
     assert!(!archived(&romeo), "the preference is stored");
     set(&prefs("never", "<jid>romeo@example.net/field</jid>", ""));
-    assert!(!archived(&romeo), "another resource");
+    assert!(!archived(&romeo), "a listed full JID does not match another resource");
     set(&prefs("never", &format!("<jid>{ROMEO}</jid>"), ""));
     assert!(archived(&romeo));
     set(&prefs("roster", "", ""));
@@ -518,7 +518,7 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
         || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
     assert_eq!(offline_flags(), [false, true]);
 
-    // The second message is offline, and the first is about to become so.
+    // Message 2 is an offline message, and message 1 is about to become one.
     let lost = world.online("juliet@example.com/chamber");
     send_chat(&romeo, "juliet@example.com/chamber", "3");
     world.hold_store();
@@ -594,7 +594,7 @@ fn new_leader_completes_delivery_of_an_already_stored_message() {
     world.nobody_receives_anything();
 }
 
-/// XEP-0313 §3: new ids are opaque, and the plain ids that clients hold from before keep working next to them.
+/// XEP-0313 §3: new archive ids are opaque, and the plain ids that clients received earlier still work.
 #[test]
 fn plain_and_opaque_ids_page_through_one_archive() {
     let world = world(Config::default());

@@ -50,7 +50,7 @@ struct File {
     name: String,
     #[schemars(extend("format" = "bytes"))]
     size: u64,
-    /// Missing if it is kept until the account is removed.
+    /// When the file expires. Missing if the file is kept until the account is removed.
     expires: Option<Time>,
     id: String,
 }

@@ -1,7 +1,7 @@
 //! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the bytes.
 //!
-//! An account's file records are one entity of the service, named by the hash of the account's JID. A manager keeps no state about a
-//! slot. It asks through [`Service::call`](vesta_engine::service::Service::call):
+//! The service keeps each account's file records in one entity, named by the hash of the account's JID ("the owner" below). A connection
+//! manager keeps no state about a slot. It sends these requests through [`Service::call`](vesta_engine::service::Service::call):
 //!
 //! | to | request | response |
 //! |---|---|---|
@@ -28,7 +28,7 @@ use vesta_engine::module::{Module, Spec, Status};
 
 use crate::entity::address;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 363,
     title: "HTTP File Upload",
@@ -50,7 +50,7 @@ pub struct Config {
     pub enabled: bool,
     /// The URL at which clients reach the web listener for files, such as `https://files.example.com`. Default: `web.public_url`.
     pub url: String,
-    /// Replaces `url` for sessions from the HTTP listener. The server sets it with the default `url` of `localhost`.
+    /// Replaces `url` for sessions on the plaintext HTTP listener. The server sets it when `url` is the default one for `localhost`.
     #[serde(skip)]
     pub plain_url: Option<String>,
     /// Largest file.

@@ -1,4 +1,4 @@
-//! Gives `http://` slots to sessions from the HTTP listener. Their browser does not trust the local CA, so it cannot use HTTPS.
+//! Gives `http://` upload slots to sessions on the plaintext HTTP listener, whose browser does not trust the local CA.
 
 use async_trait::async_trait;
 use vesta_engine::hooks::{Context, Interceptor};

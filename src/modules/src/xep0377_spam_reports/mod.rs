@@ -1,6 +1,6 @@
 //! XEP-0377: Spam Reporting (version 0.4.0): reports that come with a block (XEP-0191).
 //!
-//! They are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
+//! Reports are stored with the reporter's account, for `vesta ctl report list`, and can be sent to administrators as messages.
 
 pub(crate) mod commands;
 
@@ -21,11 +21,11 @@ use crate::Account;
 use crate::entity::{jid_attribute, parse_stored_xml};
 use crate::erasure::refers_to;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec =
     Spec { number: 377, title: "Spam Reporting", version: "0.4.0", status: Status::Complete, since: "0.1.1", note: "" };
 
-/// The namespace of an administrator's `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter.
+/// The namespace of two administrative requests: `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter's account.
 pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";

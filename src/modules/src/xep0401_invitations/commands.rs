@@ -34,7 +34,8 @@ struct AccountInvitations;
 
 #[async_trait]
 impl PersonalData for AccountInvitations {
-    /// Deletes the invitations that the account has created, and those issued or claimed for its user name. The service caches none.
+    /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be deleted directly
+    /// from the database, because the service does not cache them.
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
         let Some(service) = service_address(account.domain()) else { return Ok(()) };
@@ -92,7 +93,7 @@ struct Invited {
 
 #[derive(Serialize, JsonSchema)]
 struct Link {
-    /// It registers one account.
+    /// The invitation link, which can register one account.
     #[schemars(extend("format" = "secret"))]
     link: String,
 }

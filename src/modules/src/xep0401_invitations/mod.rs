@@ -29,7 +29,7 @@ use crate::xep0077_registration::{self, NewAccount};
 
 pub use tokens::{NAMESPACE, service_address};
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 401,
     title: "Ad-hoc Account Invitation Generation",
@@ -124,7 +124,7 @@ impl Module for Invitations {
     }
 }
 
-/// Revokes an account's invitations when its earlier logins end, because an invitation is a credential that such a login has issued.
+/// Revokes an account's invitations when its credential generation changes, because they were issued under the old credentials.
 #[async_trait]
 impl Hook<AccessEnded> for Invitations {
     fn applies(&self, event: &AccessEnded) -> bool {
@@ -279,7 +279,7 @@ impl DiscoNodes for Invitations {
     }
 }
 
-/// XEP-0379 §3.4. A request with an invalid token goes to the user like any other.
+/// XEP-0379 §3.4: approves a subscription request that has a valid token. A request with an invalid token goes to the user as usual.
 #[async_trait]
 impl Hook<InboundSubscription> for Invitations {
     fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {

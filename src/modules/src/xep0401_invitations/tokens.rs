@@ -105,7 +105,7 @@ impl Invitations {
                 && open.iter().filter(|it| it.attribute("creator") == creator).count() >= self.config.open_max)
         {
             Some(format!(
-                "There can be {} open invitations per account, and {OPEN_MAX} in total.",
+                "Too many open invitations (at most {} per account and {OPEN_MAX} in total).",
                 self.config.open_max
             ))
         } else {
