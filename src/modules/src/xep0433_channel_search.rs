@@ -18,7 +18,7 @@ use crate::xep0045_muc::{Channel, channels};
 
 pub use crate::switch::Switch as Config;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 433,
     title: "Extended Channel Search",
@@ -95,16 +95,16 @@ fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
             Condition::FeatureNotImplemented,
             ErrorType::Modify,
             detail("invalid-sort-key"),
-            "Results can be sorted by address.",
+            "Results can be sorted only by address.",
         )),
         (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
         (true, ..) => bad_request(
             ErrorType::Modify,
             detail("conflicting-fields").with_children(["all", "q"].map(|name| detail("var").with_text(name))),
-            "Set either all or q.",
+            "The fields all and q cannot be combined.",
         ),
         (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
-        (false, false, _) => bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Set all or q."),
+        (false, false, _) => bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Fill in the field all or q."),
     }
 }
 

@@ -13,7 +13,7 @@ use crate::xep0163_pep::{Conversions, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
-/// The specification.
+/// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
     number: 490,
     title: "Message Displayed Synchronization",

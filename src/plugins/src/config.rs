@@ -1,4 +1,4 @@
-//! The table `[plugins]`. The console adds entries of the same form.
+//! The `[plugins]` configuration table. The admin console adds entries with the same structure.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -37,10 +37,10 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnFailure {
-    /// It goes on unchanged.
+    /// The stanza passes unchanged.
     #[default]
     Open,
-    /// Its sender gets an error.
+    /// The stanza's sender gets an error.
     Closed,
 }
 
@@ -127,7 +127,7 @@ impl Default for Webhook {
 }
 
 impl Webhook {
-    /// Whether it receives this kind of event.
+    /// Whether this webhook receives events of this kind.
     pub fn wants(&self, kind: EventKind) -> bool {
         self.enabled && (self.events.is_empty() || self.events.iter().any(|it| it == kind.name()))
     }
@@ -144,11 +144,11 @@ pub enum Action {
     Drop,
     /// Each match of the pattern is replaced.
     Mask,
-    /// The stanza goes on, and is reported.
+    /// The stanza passes, and is reported.
     Report,
     /// A subscription request is approved for the recipient.
     AutoAccept,
-    /// The stanza goes on, and later rules do not apply.
+    /// The stanza passes, and later rules do not apply.
     Allow,
 }
 
@@ -188,10 +188,10 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
     for name in names {
         let is_plain = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
         if !(1..=64).contains(&name.len()) || !name.bytes().all(is_plain) {
-            return Err(format!("the name of a {kind} is 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
+            return Err(format!("a {kind} name must be 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
         }
         if !seen.insert(name) {
-            return Err(format!("there are two of the {kind} {name}"));
+            return Err(format!("duplicate {kind} name {name}"));
         }
     }
     (seen.len() <= ENTRIES_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_MAX} {kind}s"))
@@ -206,7 +206,7 @@ fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {
     url::Url::parse(url)
         .ok()
         .filter(is_usable)
-        .ok_or_else(|| "the URL must begin with http:// or https://, and hold no password".into())
+        .ok_or_else(|| "the URL must begin with http:// or https://, and must not contain a password".into())
 }
 
 impl Plugin {
@@ -224,7 +224,7 @@ impl Config {
     /// Checks all entries, and sorts them by name.
     ///
     /// # Errors
-    /// The first problem, with the entry's name.
+    /// Returns the first problem, with the name of its entry.
     pub fn validate(&mut self) -> Result<(), String> {
         check_names("plug-in", self.grpc.iter().map(|it| &it.name))?;
         check_names("webhook", self.webhooks.iter().map(|it| &it.name))?;

@@ -1,4 +1,4 @@
-//! Changes to a text, and how they move the positions that other elements refer to.
+//! Tracks edits to a text, so that the character positions that other elements refer to can be adjusted.
 
 use std::ops::Range;
 

@@ -30,7 +30,8 @@ pub struct Extensions {
 }
 
 impl Extensions {
-    /// `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past `stanza_bytes_max`.
+    /// Builds the extensions of a configuration. `hosts` are the virtual hosts. No rule or plug-in may grow a stanza past
+    /// `stanza_bytes_max`.
     ///
     /// # Errors
     /// An entry, or a file that it names, is unusable.

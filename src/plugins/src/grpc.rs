@@ -35,7 +35,7 @@ pub(crate) const PROVIDER: &str = "plugin";
 const CALL_BUDGET: Budget = Budget { capacity: 4_096, share: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
-/// gRPC servers close a connection that is pinged more often.
+/// The keep-alive interval. gRPC servers close a connection that is pinged more often than every five minutes.
 const PING_INTERVAL: Duration = Duration::from_secs(301);
 
 /// A client of one plug-in. It connects when it is first used.
@@ -125,7 +125,7 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Texts(proto::Texts { texts: new })) => {
             let count = stanza.to_element().as_ref().map(texts).unwrap_or_default().len();
             if new.len() != count {
-                return Err(format!("the plug-in has returned {} texts for {count}", new.len()));
+                return Err(format!("the plug-in returned {} texts instead of {count}", new.len()));
             }
             let mut new = new.into_iter().map(checked_text).collect::<Result<Vec<_>, _>>()?.into_iter();
             rewrite_texts(stanza, |_, old| {

@@ -17,11 +17,11 @@ const QUEUED_MAX: usize = 8_192;
 /// An event to be delivered to plug-ins and webhooks.
 #[derive(Clone, Debug)]
 pub struct Event {
-    /// Its kind.
+    /// The kind of event.
     pub kind: EventKind,
     /// The time of the event, in milliseconds since 1970.
     pub time: u64,
-    /// Its fields.
+    /// The event's fields.
     pub data: EventData,
 }
 
@@ -33,7 +33,7 @@ impl FairShare {
     /// The maximum number of events from one account while a queue is more than half full.
     const EVENTS_PER_ACCOUNT_MAX: u32 = 100;
 
-    /// Whether an event may join a queue that holds `length` of `capacity`.
+    /// Whether an event may be added to a queue that has `length` events and room for `capacity` in total.
     pub fn admits(&mut self, event: &Event, length: usize, capacity: usize) -> bool {
         if length < capacity / 2 || self.0.len() >= capacity {
             self.0.clear();
@@ -47,7 +47,7 @@ impl FairShare {
     }
 }
 
-/// Asks the cluster's rooms for their occupants.
+/// Resolves room occupants to their real JIDs, by asking the room.
 #[async_trait::async_trait]
 pub trait OccupantResolver: std::fmt::Debug + Send + Sync {
     /// The real addresses of a stanza's [targets](vesta_engine::extension::relay_targets). There are none unless `room` is a room of
@@ -63,7 +63,7 @@ pub trait OccupantResolver: std::fmt::Debug + Send + Sync {
 pub struct PluginStatus {
     /// The number of calls.
     pub calls: u64,
-    /// How many of them failed.
+    /// The number of failed calls.
     pub failures: u64,
     /// Why the last call or the stream failed, unless something has succeeded since.
     pub error: Option<String>,

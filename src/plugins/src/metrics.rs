@@ -24,7 +24,7 @@ pub fn register(registry: &mut Registry) {
     registry.register("vesta_plugin_call_seconds", "Duration of calls to gRPC plug-ins", DURATIONS.clone());
     registry.register(
         "vesta_plugin_dropped",
-        "Events and stanzas of plug-ins, webhooks and rules that found a queue full",
+        "Events and stanzas of plug-ins, webhooks and rules dropped because a queue was full",
         DROPPED.clone(),
     );
     registry.register("vesta_rule_matches", "Stanzas that have matched a built-in rule", MATCHES.clone());

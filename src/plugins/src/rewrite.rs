@@ -18,13 +18,13 @@ pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
     Decision::Stop(stanza.error(error).map(Arc::new))
 }
 
-/// The answer to a stanza that rules or plug-ins have made larger than `limit`.
+/// Rejects a stanza that rules or plug-ins have made larger than `limit`.
 pub(crate) fn reject_too_large(stanza: &Envelope, limit: usize) -> Decision {
     let text = format!("This server's rules would make the stanza larger than {limit} bytes.");
     reject(stanza, &StanzaError::new(Condition::PolicyViolation).with_text(text))
 }
 
-/// The stanza with the children of `replacement`.
+/// Returns the stanza with its children replaced by those of `replacement`.
 pub(crate) fn with_content(stanza: &Envelope, replacement: &Element) -> Result<Envelope, String> {
     // The new children may need other prefixes, so the start tag's attributes are written again too.
     let start =
@@ -46,7 +46,7 @@ pub(crate) enum TextChange {
     Remove,
 }
 
-/// Changes the visible texts, in document order. `change` gets a text's element too. XHTML would repeat the old text, and is removed.
+/// Applies `change` to each visible text and its element, in document order. XHTML is removed, because it would repeat the old text.
 pub(crate) fn rewrite_texts(
     stanza: &Envelope,
     mut change: impl FnMut(&Element, &str) -> TextChange,

@@ -1,4 +1,4 @@
-//! The built-in rules.
+//! Compiles the built-in rules, and applies them to stanzas.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::{Hub, metrics};
 
 /// The memory limit for one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 4 << 20;
-/// How much of a message a notification quotes.
+/// The maximum number of characters that a notification quotes from a message.
 const QUOTED_CHARS_MAX: usize = 500;
 
 /// The ascending, disjoint ranges where the pattern matches the text, either as written or after normalization.
@@ -75,7 +75,7 @@ impl CompiledRule {
         Ok(Self { rule: rule.clone(), selector, pattern, notify })
     }
 
-    /// The first text that the pattern matches, or without a pattern the first body. `None`: the pattern does not match.
+    /// The first text that the pattern matches, or `None` if it matches none. A rule without a pattern returns the first body.
     pub(crate) fn matched_text(&self, stanza: &Envelope) -> Option<String> {
         let Some(pattern) = &self.pattern else { return Some(body_of(stanza).unwrap_or_default()) };
         match stanza.to_element() {
@@ -109,7 +109,7 @@ impl CompiledRule {
         let (text, refusal) = (self.rule.text.as_deref(), StanzaError::new(Condition::PolicyViolation));
         match (self.rule.action, &self.pattern) {
             (Action::Reject, _) => {
-                reject(&stanza, &refusal.with_text(text.unwrap_or("A rule of this server forbids that.")))
+                reject(&stanza, &refusal.with_text(text.unwrap_or("This stanza is blocked by a server rule.")))
             }
             (Action::Drop, _) => Decision::Stop(None),
             (Action::Mask, Some(pattern)) => {

@@ -1,4 +1,4 @@
-//! The text of a stanza that a user can see. Rules and plug-ins get this and nothing else as its text.
+//! Extracts the text of a stanza that a user can see. Rules and plug-ins treat only this as the stanza's text.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -48,7 +48,7 @@ pub(crate) fn is_text_element(parent: &Element, element: &Element) -> bool {
         || (element.name() == "reason" && !element.text().trim().is_empty())
 }
 
-/// The name and value of an element's attribute that is a text.
+/// The name and value of an element's attribute that holds visible text, if it has one.
 pub(crate) fn text_attribute(element: &Element) -> Option<(&'static str, &str)> {
     let (.., attribute) = TEXT_ATTRIBUTES.iter().find(|(namespace, name, _)| element.is(namespace, name))?;
     Some((attribute, element.attribute(attribute)?))
@@ -80,7 +80,8 @@ fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_
     out.push_str(edge);
 }
 
-/// An XHTML body's texts. A line break can separate two words or split one, so there is a text for each reading.
+/// Returns an XHTML body as plain text twice, with line breaks as spaces and without them, because a break can separate two words or split
+/// one.
 pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
     [" ", ""].map(|separator| {
         let (mut text, mut attribute_text) = (String::new(), String::new());
@@ -125,7 +126,7 @@ fn normalize_char(character: char) -> Option<char> {
     }
 }
 
-/// A text with ordinary spaces, hyphens, letters and digits, and without invisible characters.
+/// Returns the text with look-alike spaces, hyphens, letters and digits replaced by ASCII, and invisible characters removed.
 pub(crate) fn normalized(text: &str) -> Cow<'_, str> {
     match text.chars().all(|character| normalize_char(character) == Some(character)) {
         true => text.into(),

@@ -54,7 +54,7 @@ impl Sender {
         let key = match secret.strip_prefix(SECRET_PREFIX) {
             Some(encoded) => BASE64_STANDARD
                 .decode(encoded)
-                .map_err(|_| format!("what follows {SECRET_PREFIX} in the secret is not base64"))?,
+                .map_err(|_| format!("the part of the secret after {SECRET_PREFIX} is not base64"))?,
             None => secret.into_bytes(),
         };
         let allowed = Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };

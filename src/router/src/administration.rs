@@ -174,7 +174,7 @@ impl Administration for RouterAdministration {
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
         let router = &self.router;
         let (Some((cluster, own)), Some(meta)) = (router.member(), router.meta()) else {
-            return Err(unavailable("this router is in no cluster yet: it waits for the others"));
+            return Err(unavailable("this router has not joined a cluster yet; it is waiting for the other routers"));
         };
         let state = meta.read(|machine| machine.0.clone());
         let routers = join_all(state.entries().map(async |RouterEntry { info, zone, status, .. }| {

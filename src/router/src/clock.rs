@@ -37,6 +37,7 @@ pub fn random_id() -> String {
 #[cfg(test)]
 pub(crate) use rim::jump;
 
+/// The operating system's wall clock and random generator.
 #[cfg(not(test))]
 mod rim {
     use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -54,6 +55,7 @@ mod rim {
     }
 }
 
+/// The reproducible wall clock and random generator for tests.
 #[cfg(test)]
 mod rim {
     use std::hash::{BuildHasher, RandomState};

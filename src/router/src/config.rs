@@ -37,8 +37,8 @@ impl RouterConfig {
 /// Where Raft keeps its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogLocation {
-    /// In memory: for a cluster of one process, whose sessions end with it anyway.
+    /// In memory, for a single-process cluster, whose sessions end with the process anyway.
     Memory,
-    /// In this directory, fsynced.
+    /// In this directory, with fsync.
     Disk(PathBuf),
 }

@@ -1,5 +1,5 @@
-//! Removes the temporary entities ([`UNTIL_EMPTY`]) whose records were lost with the whole cluster, once per
-//! leadership.
+//! Removes temporary entities ([`UNTIL_EMPTY`]), such as rooms, that are empty because the whole cluster went down and lost their
+//! replicated records. The check runs once for each new shard leadership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

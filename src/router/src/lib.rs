@@ -1,13 +1,13 @@
-//! The session-routing tier: who is connected, with which presence, and where each stanza goes.
+//! The session-routing tier. It tracks sessions and their presence, and routes each stanza to its recipient.
 //!
-//! Each row uses only those below it, and a test checks that no import cycle crosses a folder.
+//! The modules in each row use only those in the rows below, and a test checks that no import cycle crosses a folder.
 //!
 //! | module | subject |
 //! |---|---|
 //! | `start`, [`administration`], [`views`], [`sampler`] | the router's tasks; requests of operators and other routers; gauges |
 //! | [`cluster`] | joining the cluster, placing shards, leaderships |
 //! | `links`, `login` | the links to connection managers and other routers; SASL |
-//! | `sweep`, `retention`, `leftovers`, `removals` | periodic work |
+//! | `sweep`, `retention`, `empty_entities`, `removals` | periodic work |
 //! | [`router`] | the node, with its replicas and leaderships |
 //! | `shard` | a shard's sessions and entities, and the work of its leader |
 //! | `federation` | the queues for other servers and components |

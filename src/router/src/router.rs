@@ -100,7 +100,7 @@ impl Router {
         self.replicas.write().insert(shard.0, group);
     }
 
-    /// Unregisters this node's replica of a shard. From then on the shard's leader announces itself to this node.
+    /// Unregisters this node's replica of a shard. The node then learns the shard's leader from the leader's announcements.
     pub fn unregister_replica(&self, shard: ShardId) {
         self.replicas.write().remove(&shard.0);
     }
@@ -110,17 +110,17 @@ impl Router {
         self.replicas.read().get(&shard.0).cloned()
     }
 
-    /// Registers a shard's leadership, which may act at once, or removes it with `None`.
+    /// Registers this node's leader for a shard, which is active at once, or removes it with `None`.
     pub fn set_shard_leader(&self, shard: ShardId, leader: Option<Arc<ShardLeader>>) {
         self.set_local_leader(shard, leader.map(|it| it as _));
     }
 
-    /// The leadership of a shard, if this node leads it.
+    /// This node's leader for a shard, if it leads the shard and is not suspended.
     pub fn active_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         shard_leader(self.local_leader(shard, true)?)
     }
 
-    /// The leadership of a shard, even while it is suspended or ending.
+    /// This node's leader for a shard, even while its leadership is suspended or ending.
     pub fn any_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
         shard_leader(self.local_leader(shard, false)?)
     }
@@ -197,7 +197,8 @@ impl Router {
         let _ = self.status.bootstrapped.subscribe().wait_for(|founded| *founded).await;
     }
 
-    /// Stores the messages that wait for detached sessions as offline messages, if those sessions end with this process.
+    /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached sessions as offline
+    /// messages.
     pub async fn store_queued_messages(&self) {
         const TIMEOUT: Duration = Duration::from_secs(10);
         let shards = if self.config.is_single_node() { self.led_shards() } else { Vec::new() };
@@ -211,7 +212,7 @@ impl Router {
 
     /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
-        // A stanza that remains after the timeout is either a client's, which its manager retransmits, or presence.
+        // Nothing important is lost at the timeout: a remaining stanza is either presence, or a client's, which its manager retransmits.
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.drained()).await;
         self.cancel.cancel();
         for leader in self.all_shard_leaders() {

@@ -35,7 +35,7 @@ const ADMISSION_RETRY_DELAY: Duration = Duration::from_millis(500);
 const SLOW_JOIN_THRESHOLD: Duration = Duration::from_secs(60);
 /// How often a router announces its address until `meta` has committed it.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
-/// How often a router checks that it still hears from `meta`.
+/// How often a router checks that it still has contact with the leader of `meta`.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A router that has had no contact with `meta` for this long asks whether it still belongs to the cluster.
 const META_CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -380,7 +380,7 @@ impl Router {
         let Some(meta) = self.meta() else { return Admission::Redirect(None) };
         if let Some((theirs, node)) = request.member {
             if theirs != cluster {
-                let reason = format!("its disk is of the cluster {:016x}, this one is {:016x}", theirs.0, cluster.0);
+                let reason = format!("its data directory belongs to cluster {:016x}, not {:016x}", theirs.0, cluster.0);
                 return Admission::Refused(reason);
             }
             if meta.read(|machine| machine.0.was_removed(node)) {
@@ -390,7 +390,7 @@ impl Router {
             let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
             if !meta.read(|machine| machine.0.entries().any(is_its_disk)) {
                 return match meta.is_leader_now() {
-                    true => Admission::Refused(format!("node {node} of this cluster has another disk")),
+                    true => Admission::Refused(format!("node {node} is registered with a different data directory")),
                     // The leader may have newer state.
                     false => Admission::Redirect(self.meta_leader_address()),
                 };
@@ -398,7 +398,7 @@ impl Router {
         } else {
             match BootstrapMarker::read_or_create(&*self.store, 0).await {
                 Ok(marker) if marker.token.matches(request.token.expose()) => {}
-                Ok(_) => return Admission::Refused("it uses another database than the cluster".into()),
+                Ok(_) => return Admission::Refused("it uses a different database from the cluster".into()),
                 Err(error) => return Admission::RetryLater(format!("the cluster's database does not answer: {error}")),
             }
         }
@@ -426,14 +426,14 @@ impl Router {
         match outcome {
             Ok(MetaOutcome::Admitted(node)) => Admission::Admitted { cluster, node },
             Ok(MetaOutcome::NameTaken(node)) => Admission::RetryLater(format!(
-                "a router named {:?} (id {node}) with another disk answers, or did so a moment ago",
+                "a router named {:?} (id {node}) with a different data directory is running, or was a moment ago",
                 request.name
             )),
             Ok(MetaOutcome::Full) => Admission::RetryLater(
                 "the cluster has reached its size limit; `vesta ctl cluster size` changes it".into(),
             ),
             Ok(MetaOutcome::TooOld(level)) => Admission::Refused(format!(
-                "every router has been upgraded to feature level {level}, and this release knows {} only: run a newer one",
+                "the cluster is at feature level {level}, but this release supports only {}; upgrade it",
                 request.version
             )),
             Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::Undecided) => Admission::Redirect(None),

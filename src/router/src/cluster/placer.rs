@@ -111,7 +111,7 @@ struct Placer {
     removed_at: HashMap<NodeId, Instant>,
 }
 
-/// The subject of a task. At most one task runs per subject.
+/// Identifies what a task changes: the members of `meta`, or one shard. At most one task runs per key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum TaskKey {
     Members,
@@ -313,7 +313,7 @@ impl Placer {
         for _ in &overdue {
             generations.push(self.router.store.next_generation().await.map_err(|error| error.to_string())?);
         }
-        // A leader may exist that could not announce itself. Checked last, because a quorum may have returned in the meantime.
+        // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have returned in the meantime.
         let led = leaders::shards_with_leader(
             &self.router,
             &router_infos(state, &situation.members.iter().map(|it| it.node).collect::<Vec<_>>()),
@@ -358,7 +358,7 @@ pub fn planner_input(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId
     ClusterView { members: state.entries().map(member).collect(), shards: state.placements().map(placed).collect() }
 }
 
-/// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other holders.
+/// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other routers that hold a replica.
 async fn request_shard_change(router: &Arc<Router>, holders: &[RouterInfo], change: ShardChange) -> Result<(), String> {
     let known = router.leader(change.shard).node;
     let mut holders: Vec<_> = holders.iter().collect();

@@ -101,8 +101,8 @@ fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement
     held.map(|(shard, placement)| (shard, placement.clone())).collect()
 }
 
-/// Reads from disk the surviving state of a shard that this router must recover. An earlier process may have exited during quorum
-/// recovery, or recovery may have been started again.
+/// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier process exited during
+/// quorum recovery, or if recovery was started again.
 fn load_surviving_state(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
     let mut newest_first = placement.earlier_groups.iter().rev().filter(|_| placement.voters == [own]);
     newest_first.find_map(|before| quorum_recovery::state_from_disk(host, *before))
@@ -256,7 +256,7 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
     let successor = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
     if let Some(successor) = successor {
         if !can_take_over(router, successor).await {
-            return Err(AdministrationError::Unavailable(format!("{} does not answer, or stops", successor.name)));
+            return Err(AdministrationError::Unavailable(format!("{} is unreachable or shutting down", successor.name)));
         }
         group.transfer_leadership(successor.node, suspend_and_await_acks(&leading)).await.map_err(failed)?;
         router.metrics.count_leadership_transfer();

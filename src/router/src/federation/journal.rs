@@ -18,7 +18,7 @@ use super::window::{Item, State, Window};
 use crate::clock;
 use crate::routing::RoutedStanza;
 
-/// The domain of the placeholder accounts, and the key of the value that holds a queue's address.
+/// The domain of the placeholder accounts. Each one stores its queue's address under the key `ADDRESS`.
 const DOMAIN: &str = "peer-queue.invalid";
 const ADDRESS: &str = "address";
 /// How many of the newest ids a new leader reads, to recognise retransmissions.
@@ -42,7 +42,7 @@ pub(super) struct Journal {
     last: StoredId,
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<StoredId>,
-    /// The store's own queue bounds this channel.
+    /// Receives completed writes. The channel is unbounded, because the store's own queue limits the number of writes in flight.
     completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     pub(super) pending_writes: usize,
     pub(super) message_count: u64,

@@ -40,7 +40,7 @@ use self::task::Event;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore, overloaded};
 
-/// Stanzas from a peer.
+/// A batch of stanzas received from a peer, each with its ingress id.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
 /// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
@@ -101,13 +101,13 @@ pub trait Leadership: Send + Sync {
     fn dedup_key_of(&self, ingress: IngressId) -> DedupHash;
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
-    /// Retries a stanza after a delay.
+    /// Waits until none of an earlier leader's writes can still reach the database.
     fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
     fn forward_to_next_leader(&self, arrived: RoutedStanza);
 }
 
-/// The queues of one leadership.
+/// The outbound peer queues that a shard's leader runs during one term.
 pub struct Peers {
     router: Arc<RouterCore>,
     fence: Fence,

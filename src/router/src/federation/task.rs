@@ -23,7 +23,7 @@ use crate::clock;
 use crate::routing::RoutedStanza;
 use crate::routing::managers::ManagerHandle;
 
-/// How long a poll waits for stanzas. It is shorter while acknowledgements are outstanding, because the next poll brings them.
+/// How long a manager's poll waits for stanzas. The wait is shorter while acks are outstanding, because the next poll carries them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 const TICK: Duration = Duration::from_millis(250);
 /// A stream that has not polled for this long, or an attempt to connect that takes this long, is abandoned.
@@ -48,7 +48,7 @@ pub(super) enum Event {
         steps: Arc<str>,
         is_permanent: bool,
     },
-    /// The peer has sent stanzas, with this authentication.
+    /// The peer has sent stanzas. The value describes how the peer was authenticated.
     Submitted(Arc<str>),
     /// An administrator has requested a connection attempt.
     Dial,
@@ -211,7 +211,7 @@ impl QueueTask {
             crate::metrics::queues::PEER.record_overflow();
             return self.refuse(
                 arrived,
-                &StanzaError::new(Condition::ResourceConstraint).with_text("Too much is waiting for that server."),
+                &StanzaError::new(Condition::ResourceConstraint).with_text("The queue for the remote server is full."),
             );
         }
         let RoutedStanza { stanza, .. } = &arrived;
@@ -295,7 +295,7 @@ impl QueueTask {
                     (clock::instant(), caller.manager.clone(), Some(caller));
                 return;
             }
-            // The stream has ended, or a reply was lost and its stanzas are retransmitted under a new lease.
+            // The stream has ended, or a reply was lost. In the second case its stanzas are retransmitted under a new lease.
             let heaviest = self.drop_stream(at);
             // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
             if let Some(culprit) = heaviest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {

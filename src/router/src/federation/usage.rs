@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vesta_common::pool::Budget;
 use vesta_xmpp::{Envelope, Jid};
 
-/// A number of stanzas, and their [weight](Envelope::weight).
+/// A number of stanzas, and their total [size in bytes](Envelope::weight).
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Amount {
     pub(super) stanzas: u64,
@@ -35,7 +35,7 @@ fn sender(stanza: &Envelope) -> &str {
 }
 
 impl Usage {
-    /// Whether a stanza fits into `limit`, of which one sender gets half.
+    /// Whether a stanza fits into `limit`. One sender may use half of the capacity that the other senders leave.
     pub(super) fn admits(&self, stanza: &Envelope, limit: Amount) -> bool {
         let (sender_usage, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| {
             Budget { capacity, share: capacity.div_ceil(2) }

@@ -17,7 +17,7 @@ const BATCH_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
-    /// Not durable yet. Later stanzas are not sent until it is.
+    /// The message is being written to the store. Later stanzas are not sent until it is durable.
     Writing,
     Ready,
     Sent {

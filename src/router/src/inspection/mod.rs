@@ -35,7 +35,7 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// Sets the handler, once.
+    /// Sets the handler of administrative requests. Later calls have no effect.
     pub fn set_handler(&self, handler: Weak<dyn Handler>) {
         self.handler.get_or_init(|| handler);
     }

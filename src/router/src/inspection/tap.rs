@@ -23,7 +23,7 @@ pub struct TracedStanza {
     pub at: Timestamp,
     /// The account's session.
     pub session: FullJid,
-    /// Whether the client has sent it.
+    /// Whether the client sent the stanza, rather than received it.
     pub is_from_client: bool,
     /// The redacted stanza.
     pub xml: String,

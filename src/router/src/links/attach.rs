@@ -47,7 +47,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
     }
     let attached = span.in_scope(|| {
         tracing::info!(%manager, version, "connection manager attached");
-        // In a single process the manager dies with the router, so receipts protect nothing.
+        // In a single process the manager dies with the router, so delivery receipts are not needed.
         let wants_receipts = !router.config.is_single_node();
         let handle = ManagerHandle::new(manager, link.sender, wants_receipts)
             .with_version_and_counter(version, router.metrics.new_copy_counter());
@@ -252,7 +252,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
     }
 }
 
-/// The local leader of the account's shard. Without one, the manager is redirected.
+/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager.
 fn leader_or_redirect(
     router: &Arc<Router>,
     handle: &ManagerHandle,
@@ -296,7 +296,7 @@ fn handle_inbound(
         // A resumption is in progress. If it fails, the session is detached.
         return handle_detached(router, session, epoch);
     }
-    // A manager that never learned of a session ends it with frame 1. So does one that has dropped a hibernating session.
+    // A manager ends a session with sequence number 1 if it never learned of the session, or has dropped it for hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
     if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_unknown_to_manager {
         return;

@@ -21,7 +21,7 @@ use crate::routing::lanes::{BATCH, Lanes};
 use crate::routing::queued::{self, Forward, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
-/// The interval of timeouts, reconnections and retransmissions.
+/// The interval at which timeouts are checked, and reconnections and retransmissions are attempted.
 const TICK: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
@@ -133,7 +133,8 @@ impl Forwarder {
         SendOutcome::Dispatched
     }
 
-    /// The shard's leader. If it is unknown and there is no local replica, one of the shard's voters, which knows the leader.
+    /// The node to send a shard's stanzas to: its leader, or one of its voters if the leader is unknown and there is no local replica. A
+    /// voter replies with the leader.
     fn leader(&self, shard: ShardId) -> Option<NodeId> {
         let own = self.router.node();
         if let Some(known) = self.router.leader(shard).node {
@@ -271,14 +272,14 @@ impl Forwarder {
                     tokio::time::sleep(TICK).await;
                 }
             }
-            // The task ends only with the router.
+            // Sending fails only when the router stops, because the forwarding task runs until then.
             let _ = events.send(Event::Down(node)).await;
         });
     }
 }
 
-/// Waits briefly until a router that was partitioned knows whether it still leads its shards. If it does not, some queued stanzas are
-/// stale.
+/// Waits briefly until this router, after a partition, knows whether it still leads its shards. If it was deposed, some of its queued
+/// stanzas are stale.
 async fn wait_for_known_leadership(router: &Router) {
     for _ in 0..LEADERSHIP_WAIT_TICKS {
         if !router.all_shard_leaders().iter().any(|local_leader| local_leader.may_be_deposed()) {

@@ -22,14 +22,14 @@ const CONCURRENT_MOVES_MAX: usize = 4;
 /// Maximum number of concurrent leadership transfers.
 const CONCURRENT_HANDOVERS_MAX: usize = 4;
 
-/// A router, as the plan sees it.
+/// A router, as input to the planner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its Raft id.
+    /// The router's Raft id.
     pub node: NodeId,
-    /// Its name, hashed to break ties between routers that could take a shard.
+    /// The router's name, hashed to break ties between routers that could take a shard.
     pub name: Arc<str>,
-    /// Its zone, or empty if it has none.
+    /// The router's zone, or empty if it has none.
     pub zone: Arc<str>,
     /// Whether the router is being drained of all replicas and leaderships.
     pub leaving: bool,
@@ -37,14 +37,14 @@ pub struct Member {
     pub lost: bool,
 }
 
-/// A shard, as the plan sees it.
+/// A shard's voters and leader, as input to the planner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ShardReplicas {
-    /// Its voters.
+    /// The shard's current voters.
     pub voters: Vec<NodeId>,
-    /// Its target voters. Empty unless a move is in progress.
+    /// The shard's target voters. Empty unless a move is in progress.
     pub next: Vec<NodeId>,
-    /// Its leader, if known.
+    /// The shard's leader, if known.
     pub leader: Option<NodeId>,
 }
 
@@ -57,7 +57,7 @@ pub struct ClusterView {
     pub shards: Vec<ShardReplicas>,
 }
 
-/// A step. All steps of one plan can be taken at the same time.
+/// One placement change. All steps of one plan can run concurrently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Change a shard's voters.
@@ -248,7 +248,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// A cheap check that skips the search in a balanced cluster.
+    /// Whether rebalancing might help. This cheap check skips the search in a balanced cluster.
     fn is_uneven(&self) -> bool {
         let loads = || self.candidates(&[]).map(|node| self.loads[&node]);
         let has_zones = self.members.values().any(|member| !member.zone.is_empty());

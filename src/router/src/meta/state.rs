@@ -13,17 +13,17 @@ use vesta_wire::{NodeId, ShardId};
 pub struct RouterEntry {
     /// Id, name and address.
     pub info: RouterInfo,
-    /// The random id that was assigned to its disk when the disk was empty.
+    /// The random id that was assigned to the router's disk when the disk was empty.
     pub disk: u64,
-    /// Its zone, or empty if it has none.
+    /// The router's zone, or empty if it has none.
     pub zone: Arc<str>,
-    /// Whether it stays, is leaving or was replaced.
+    /// Whether the router is a regular member, is leaving or was replaced.
     pub status: MemberStatus,
-    /// The version of its release ([`vesta_wire::attach::VERSION`]).
+    /// The protocol version of the router's release ([`vesta_wire::attach::VERSION`]).
     pub version: u32,
 }
 
-/// Whether a router is to stay in the cluster.
+/// Whether a router remains a member of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MemberStatus {
     /// The router is a regular member.
@@ -38,15 +38,15 @@ pub enum MemberStatus {
 /// A shard's Raft group and the routers that hold it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placement {
-    /// Its Raft group. Each quorum recovery creates a new one.
+    /// The shard's Raft group. Each quorum recovery creates a new one.
     pub group: GroupId,
-    /// Terms restart with each group, so the shard's writes are fenced by (generation, term).
+    /// A number that rises with each new group. Terms restart in a new group, so the shard's writes are fenced by (generation, term).
     pub generation: u64,
-    /// Its voters, as last reported to `meta`.
+    /// The shard's voters, as last reported to `meta`.
     pub voters: Vec<NodeId>,
-    /// Its target voters. Empty unless a move is in progress.
+    /// The shard's target voters. Empty unless a move is in progress.
     pub next: Vec<NodeId>,
-    /// The targets of superseded moves. They may already be voters and be needed for a quorum.
+    /// The target voters of moves that a later move has replaced. They may already be voters and be needed for a quorum.
     pub superseded_targets: Vec<NodeId>,
     /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a replica of. The
     /// current group starts from the surviving state of the newest one that was initialized. Cleared as soon as the voters change.
@@ -60,7 +60,7 @@ pub enum MetaCommand {
     Bootstrap {
         /// The cluster's id.
         cluster: ClusterId,
-        /// Greater than the generation of any earlier cluster on the same database.
+        /// The first generation, greater than that of any earlier cluster on the same database.
         generation: u64,
         /// The number of shards, which never changes.
         shards: u32,
@@ -96,7 +96,7 @@ pub enum MetaCommand {
     Recover {
         /// The affected shard.
         shard: ShardId,
-        /// Greater than any earlier generation.
+        /// The shard's new generation, greater than any earlier one.
         generation: u64,
         /// The router that recovers the shard.
         on: NodeId,
@@ -342,12 +342,13 @@ impl MetaState {
         self.placement.iter().any(|placement| placement.holders().any(|holder| holder == node))
     }
 
-    /// Whether a router is to stay: it was not told to leave, was not replaced, and is within the size limit.
+    /// Whether a router remains a member: it is not being decommissioned, was not replaced, and is within the size limit.
     pub fn is_staying(&self, node: NodeId) -> bool {
         self.staying().take(self.size.map_or(usize::MAX, |size| size as usize)).any(|entry| entry.info.node == node)
     }
 
-    /// The routers that were not told to leave. Those beyond the size limit come last, like the last pods of a StatefulSet.
+    /// The routers that are neither being decommissioned nor replaced, by ordinal. Those beyond the size limit come last, like the last
+    /// pods of a StatefulSet.
     fn staying(&self) -> impl Iterator<Item = &RouterEntry> {
         let mut staying: Vec<_> = self.entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
         staying.sort_by_key(|entry| (ordinal(&entry.info.name), entry.info.node));

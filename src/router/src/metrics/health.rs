@@ -27,7 +27,7 @@ impl Gauges {
             ),
             (
                 "vesta_cluster_shards_at_risk",
-                "Shards with an unreachable voter that would lose their quorum with one more",
+                "Shards with an unreachable voter that would lose their quorum if another voter failed",
                 &self.at_risk,
             ),
             (

@@ -37,7 +37,8 @@ struct FailureLabel {
     loss: &'static str,
 }
 
-/// Counts broadcast messages on one link. Consecutive frames with the same message carry it once.
+/// Counts the copies of broadcast messages sent on one link. Consecutive frames with the same message count once, because the link
+/// transmits it once.
 #[derive(Debug, Default)]
 pub struct BroadcastCopyCounter {
     count: Counter,
@@ -65,7 +66,7 @@ fn is_broadcast_message(stanza: &Envelope) -> bool {
         && !stanza.flags.has(Flags::COPY)
 }
 
-/// The number of recipients of one stanza.
+/// Histograms of the number of recipients per broadcast stanza.
 #[derive(Debug)]
 struct FanOut {
     message: Histogram,
@@ -179,7 +180,7 @@ impl RouterMetrics {
             ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.detached),
             (
                 "sessions_hibernating",
-                "Those of the detached sessions that are kept for push notifications",
+                "Detached sessions that are kept for push notifications",
                 &self.hibernating,
             ),
             ("managers", "Connection managers linked to this router", &self.managers),

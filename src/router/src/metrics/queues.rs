@@ -9,7 +9,7 @@ pub(crate) static OUTBOX: Queue = Queue::new(
     "Stanzas that a session's client has not acknowledged. When nearly full, a flooding sender gets `resource-constraint`. When full, the session ends.",
 );
 pub(crate) static CSI_BUFFER: Queue =
-    Queue::new("csi_buffer", "Stanzas held back for an inactive client. When full, they are sent.");
+    Queue::new("csi_buffer", "Stanzas buffered for an inactive client. When full, they are sent.");
 pub(crate) static FORWARD: Queue =
     Queue::new("forward", "Stanzas on their way to shard leaders. When full, senders get `resource-constraint`.");
 pub(crate) static PRESENCE_PROBE: Queue =

@@ -57,7 +57,7 @@ pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
     })
 }
 
-/// Decodes [`encode_vote`].
+/// Decodes a record written by [`encode_vote`].
 pub(crate) fn decode_vote(record: &[u8]) -> Result<Vote, DecodeError> {
     decode_record(record, |body| {
         let mut vote = Vote::new(take_u64(body)?, take_u64(body)?);
@@ -71,7 +71,7 @@ pub(crate) fn encode_log_id(id: &LogId) -> Vec<u8> {
     encode_record(|out| put_log_id(out, id))
 }
 
-/// Decodes [`encode_log_id`].
+/// Decodes a record written by [`encode_log_id`].
 pub(crate) fn decode_log_id(record: &[u8]) -> Result<LogId, DecodeError> {
     decode_record(record, take_log_id)
 }
@@ -94,7 +94,7 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
     })
 }
 
-/// Decodes [`encode_entry`].
+/// Decodes a record written by [`encode_entry`].
 pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, DecodeError> {
     decode_record(record, |body| {
         let log_id = take_log_id(body)?;
@@ -126,7 +126,7 @@ fn check_size(state_bytes: usize) -> Result<(), TooLarge> {
     if state_bytes <= STATE_BYTES_MAX { Ok(()) } else { Err(TooLarge(state_bytes)) }
 }
 
-/// Decodes [`encode_snapshot`].
+/// Decodes a record written by [`encode_snapshot`].
 pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, DecodeError> {
     decode_record(record, |body| {
         let last_log_id = take_optional_log_id(body)?;
@@ -142,7 +142,7 @@ pub(crate) fn encode_value(value: &[u8]) -> Vec<u8> {
     encode_record(|out| put_bytes(out, value))
 }
 
-/// Decodes [`encode_value`].
+/// Decodes a record written by [`encode_value`].
 pub(crate) fn decode_value(record: &[u8]) -> Result<Bytes, DecodeError> {
     decode_record(record, |body| Ok(Bytes::copy_from_slice(take_bytes(body)?)))
 }
@@ -202,7 +202,7 @@ fn check_version(version: u8) -> Result<(), DecodeError> {
 }
 
 fn put_bytes(out: &mut impl BufMut, bytes: &[u8]) {
-    out.put_u32_le(u32::try_from(bytes.len()).expect("a state's size is checked, and all else is far smaller"));
+    out.put_u32_le(u32::try_from(bytes.len()).expect("the snapshot size is checked, and all other values are far smaller"));
     out.put_slice(bytes);
 }
 

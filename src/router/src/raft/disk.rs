@@ -30,7 +30,7 @@ use super::types::{Entry, LogId, Snapshot, Types, Vote};
 use crate::metrics::queues;
 use crate::metrics::raft::RAFT;
 
-/// The disk of a node.
+/// A node's Raft storage on disk: the database, and the thread that writes to it.
 pub(crate) struct Disk {
     directory: PathBuf,
     commands: mpsc::Sender<WriterCommand>,
@@ -99,7 +99,7 @@ impl Disk {
     /// Flushes written data to tables, as the database does by itself when enough has accumulated.
     #[cfg(test)]
     pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
-        self.database().expect("it is open").flush_memtables()
+        self.database().expect("the database is open").flush_memtables()
     }
 
     fn database(&self) -> Result<Database, OpenError> {
@@ -202,7 +202,7 @@ impl Reservation<'_> {
 }
 
 fn writer_stopped_error() -> io::Error {
-    io::Error::other("the Raft log takes no more writes")
+    io::Error::other("the Raft log no longer accepts writes")
 }
 
 enum WriterCommand {

@@ -46,7 +46,7 @@ pub enum OpenError {
         /// A description of the damage.
         reason: String,
     },
-    /// Written by a release that this one does not know.
+    /// The data was written by another release, in a format that this one cannot read.
     #[error("the Raft log in {directory} was written by another release: {reason}")]
     OtherRelease {
         /// The Raft data directory.

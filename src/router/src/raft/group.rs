@@ -55,7 +55,7 @@ pub(super) struct Inner<M: Machine> {
     stop: CancellationToken,
 }
 
-/// A replica as an operator sees it.
+/// A replica's status, for operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus {
     /// The group's id.
@@ -72,7 +72,7 @@ pub struct GroupStatus {
     pub snapshot: Option<u64>,
     /// The last entry that is no longer in the log, because a snapshot covers it.
     pub purged: Option<u64>,
-    /// The voters, of both sets while a change is under way.
+    /// The voters. During a membership change, this includes the old and the new ones.
     pub voters: Vec<NodeId>,
     /// The members that don't vote.
     pub learners: Vec<NodeId>,
@@ -385,7 +385,8 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         Ok(())
     }
 
-    /// Ends the lease of a leader whose process has exited. openraft learns this through a leadership transfer to the dead leader itself.
+    /// Ends the lease of a leader whose process has exited. To make openraft drop the lease, this simulates a leadership transfer to the
+    /// dead leader itself.
     async fn link_lost(&self, leader: NodeId) {
         if !self.follows(leader) {
             return;

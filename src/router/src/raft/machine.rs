@@ -99,7 +99,7 @@ impl<M: Machine> Replica<M> {
         Ok(replies)
     }
 
-    /// Applies a command without logging it, in a group that has no other member and no durable log.
+    /// Applies a command without a Raft log entry, in a group that has no other member and no durable log.
     pub(crate) fn apply_standalone(&self, command: &[u8]) -> Bytes {
         let mut state = self.state.write();
         state.standalone_commands += 1;
@@ -140,7 +140,7 @@ impl<M: Machine> State<M> {
     }
 }
 
-/// openraft's view of a [`Replica`]: applies entries, keeps the newest snapshot.
+/// Adapts a [`Replica`] to openraft: applies entries, and keeps the newest snapshot.
 pub(crate) struct StateMachine<M> {
     replica: Arc<Replica<M>>,
     snapshots: Snapshots,

@@ -50,7 +50,7 @@ pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
     bytes
 }
 
-/// Decodes [`encode`]. Returns `None` if the bytes are not a valid mark.
+/// Decodes a mark written by [`encode`]. Returns `None` if the bytes are not a valid mark.
 pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
     let bytes = bytes.strip_prefix(MAGIC)?.get(..LENGTH - MAGIC.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();

@@ -31,8 +31,8 @@ pub enum ChangeError {
 }
 
 impl<M: Machine> Group<M> {
-    /// Writes the first membership into an empty log, all of `members` as voters, and asks for votes. The first members of a
-    /// group may all do so, with the same list. Returns false, and does nothing, if the group has a membership already.
+    /// Bootstraps the group: writes the first membership into an empty log, with all of `members` as voters, and starts an election. Each
+    /// initial member may call this, with the same list. Returns `false`, and does nothing, if the group already has a membership.
     pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, ChangeError> {
         let nodes: BTreeMap<_, _> =
             members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
@@ -61,7 +61,7 @@ impl<M: Machine> Group<M> {
             return Err(ChangeError::NotLeader(metrics.current_leader.map(NodeId)));
         }
         if self.inner.settings.is_standalone {
-            return Err(ChangeError::Refused("this process keeps no history that another could be given".into()));
+            return Err(ChangeError::Refused("this process has no Raft log to replicate".into()));
         }
         let mut wanted: BTreeSet<u64> = voters.iter().map(|router| router.node.0).collect();
         let stays = wanted.contains(&own.0);

@@ -1,7 +1,7 @@
 //! Group commit across the groups that a node leads.
 //!
-//! With 64 shards, even a login storm gives each group about one command per entry. While the node is busy, entries therefore start
-//! on common ticks. They then share one message to each follower, and one fsync on each node.
+//! With 64 shards, even a login storm gives each group only about one command per entry. While the node is busy, all groups therefore
+//! propose their entries on common ticks. The entries then share one message to each follower, and one fsync on each node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const TICK: Duration = Duration::from_millis(20);
 /// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
 const BUSY_RATE: usize = 100;
 
-/// The node's proposal load. Clones share it.
+/// Measures the node's proposal load, and aligns proposals to common ticks while it is busy. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Pacer {
     state: Arc<Mutex<State>>,
@@ -63,7 +63,7 @@ impl Pacer {
     }
 }
 
-/// An entry that has been started and is not decided yet.
+/// A guard for a log entry that has been proposed and has no outcome yet.
 pub(crate) struct InFlight<'a>(&'a Pacer);
 
 impl Drop for InFlight<'_> {

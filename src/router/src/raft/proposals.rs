@@ -33,7 +33,7 @@ pub enum ProposeError {
 /// A queued command and the channel for its reply.
 pub(crate) struct Proposal {
     pub(crate) command: Bytes,
-    /// Whether it may wait for another command to share an entry with.
+    /// Whether the command may wait for another command to share an entry with.
     pub(crate) is_deferred: bool,
     pub(crate) reply: oneshot::Sender<Result<Bytes, ProposeError>>,
 }

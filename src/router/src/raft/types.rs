@@ -52,9 +52,9 @@ impl fmt::Debug for Batch {
 /// A member's data in a membership entry, besides its id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Member {
-    /// Its configured name.
+    /// The member's configured name.
     pub(crate) name: Arc<str>,
-    /// Its address: `host:port`.
+    /// The member's address, as `host:port`.
     pub(crate) address: Arc<str>,
 }
 

@@ -51,7 +51,7 @@ const ABANDONED: u8 = 2;
 
 /// The shard leader that received a client's frame.
 pub trait FrameOwner: Send + Sync {
-    /// Whether its leadership has ended.
+    /// Whether the leadership has ended.
     fn has_ended(&self) -> bool;
     /// Whether the leadership has been active for `time` without interruption, or has ended.
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool;
@@ -207,7 +207,7 @@ impl AckGuard {
         }
     }
 
-    /// The ingress id of a client's frame, if this router still leads its session. In that case nobody retransmits the frame.
+    /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody retransmits the frame.
     pub fn session_frame(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
             Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress),

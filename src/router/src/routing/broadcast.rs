@@ -1,4 +1,4 @@
-//! A stanza for many sessions of one shard.
+//! Defines [`Broadcast`], which delivers one stanza to many sessions of one shard.
 
 use std::sync::Arc;
 

@@ -109,7 +109,7 @@ fn to_administration_error(error: AdminError) -> AdministrationError {
         AdminError::Exists => AdministrationError::Exists,
         AdminError::NotFound(_) => AdministrationError::NotFound(error.to_string()),
         AdminError::Refused(StanzaError { condition: Condition::ItemNotFound, .. }) => {
-            AdministrationError::NotFound("there is no such thing".into())
+            AdministrationError::NotFound("the requested item does not exist".into())
         }
         AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable(error.to_string()),
         AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {

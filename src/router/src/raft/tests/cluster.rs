@@ -142,7 +142,7 @@ pub(super) struct Node {
     pub(super) group: Group<RecordingMachine>,
 }
 
-/// Nodes by their ids, and their directories if they have any.
+/// A test cluster: its nodes by id, and their data directories if they are on disk.
 pub(super) struct Cluster {
     pub(super) nodes: HashMap<u64, Node>,
     pub(super) network: Arc<TestNetwork>,

@@ -157,7 +157,7 @@ async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
     host.stop().await;
 }
 
-/// D1: a node's address may have been reassigned to a new node, which knows nothing of the old node's promises.
+/// D1: a node's address may have been reassigned to a new node, which has neither the old node's votes nor its log.
 #[tokio::test]
 async fn a_request_for_another_node_is_refused() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;

@@ -80,7 +80,7 @@ async fn leadership_is_not_transferred_to_an_unreachable_node() {
     let begin = async { begun.store(true, Ordering::Relaxed) };
     let undecided = cluster.group(leader).transfer_leadership(NodeId(unreachable), begin).await;
     assert_eq!(undecided, Err(ChangeError::Undecided));
-    assert!(!begun.into_inner(), "the leader had stopped leading");
+    assert!(!begun.into_inner(), "the transfer started although its target is unreachable");
     assert_eq!(cluster.leader().await, leader);
     assert_eq!(cluster.propose("after").await, "2");
 }
