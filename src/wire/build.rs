@@ -10,7 +10,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     tonic_prost_build::configure()
         // A received `bytes` field shares the receive buffer.
         .bytes(".")
-        // The only message with a hand-written implementation. Its type's documentation says why.
+        // `Envelope` is the only message with a hand-written codec, which avoids copies. See `convert/stanza.rs`.
         .extern_path(".vesta.v1.Envelope", "crate::convert::WireEnvelope")
         // Box these rare variants, because every frame is as large as the largest variant.
         .boxed(".vesta.v1.ToRouter.frame.announce")

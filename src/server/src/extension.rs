@@ -34,7 +34,7 @@ pub trait Extension: Send + Sync + 'static {
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
     fn declare(&self, _declarations: &mut Declarations) {}
 
-    /// Adds commands whose functions take the administration layer's own `Call`. Prefer [`Extension::declare`].
+    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `Call` directly. Prefer [`Extension::declare`].
     fn commands(&self, _commands: &mut Commands) {}
 
     /// Adds metrics to the routers' `/metrics`.
@@ -117,7 +117,7 @@ impl Builder {
     }
 }
 
-/// Checks the table `[extensions]`.
+/// Checks that each table in `[extensions]` names an installed extension, and that each extension's configuration parses.
 pub(crate) fn check(settings: &Settings) -> Result<(), ConfigError> {
     if let Some(name) = settings.extensions.keys().find(|name| installed().iter().all(|it| it.name() != *name)) {
         return Err(ConfigError::Invalid {

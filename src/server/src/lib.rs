@@ -4,8 +4,8 @@
 //! |---|---|
 //! | [`command`] | `vesta …`: what each command does |
 //! | [`config`] | the configuration file, its documentation, its checks |
-//! | [`compose`] | the roles, put together from the configuration |
-//! | [`extension`] | binaries with modules of their own |
+//! | [`compose`] | builds the connection manager and the router from the configuration |
+//! | [`extension`] | custom binaries with additional modules |
 //! | `chat_page` | the installation of Converse.js |
 //! | `kubernetes` | the calls to the Kubernetes API |
 //! | [`telemetry`] | logs, and the export of traces, metrics and logs |

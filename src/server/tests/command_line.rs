@@ -104,7 +104,7 @@ fn certificates_are_issued_by_a_ca_and_never_overwritten() {
     let path = directory.path().to_str().expect("a plain path");
     let create_ca = ["certificates", "authority", "--out", path];
     assert_eq!(vesta(&create_ca).status.code(), Some(0));
-    assert_ne!(vesta(&create_ca).status.code(), Some(0), "an authority was overwritten");
+    assert_ne!(vesta(&create_ca).status.code(), Some(0), "the CA was overwritten");
     let issue =
         ["certificates", "issue", "--role", "session-router", "--name", "r1", "--authority", path, "--out", path];
     assert_eq!(vesta(&issue).status.code(), Some(0));

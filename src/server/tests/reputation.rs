@@ -111,28 +111,28 @@ async fn counts_failures(reputation: &dyn ReputationStore) {
     }
     assert_eq!(reputation.failures(ADDRESS, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
     assert_eq!(reputation.failures(OTHER_ADDRESS, &juliet).await, Ok(Failures::default()));
-    reputation.record_success(ADDRESS, &juliet).await.expect("it answers");
+    reputation.record_success(ADDRESS, &juliet).await.expect("the store responds");
     assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures { per_account: 0, per_address: 3 }));
 }
 
 /// Checks that failed logins expire. `reputation` must have a short expiry time.
 async fn forgets_failures(reputation: &dyn ReputationStore) {
     let juliet = account("juliet");
-    reputation.record_failure(OTHER_ADDRESS, &juliet).await.expect("it answers");
+    reputation.record_failure(OTHER_ADDRESS, &juliet).await.expect("the store responds");
     while reputation.failures(OTHER_ADDRESS, &juliet).await != Ok(Failures::default()) {
         tokio::time::sleep(SHORT_TTL / 10).await;
     }
 }
 
 async fn keeps_bans(reputation: &dyn ReputationStore) {
-    reputation.ban(ADDRESS, HOUR).await.expect("it answers");
-    reputation.ban(OTHER_ADDRESS, SHORT_TTL).await.expect("it answers");
-    let bans = async || reputation.exchange(&[]).await.expect("it answers").bans;
+    reputation.ban(ADDRESS, HOUR).await.expect("the store responds");
+    reputation.ban(OTHER_ADDRESS, SHORT_TTL).await.expect("the store responds");
+    let bans = async || reputation.exchange(&[]).await.expect("the store responds").bans;
     assert!(bans().await.get(&ADDRESS).is_some_and(|left| (HOUR / 2..=HOUR).contains(left)));
     while bans().await.contains_key(&OTHER_ADDRESS) {
         tokio::time::sleep(SHORT_TTL / 10).await;
     }
-    reputation.lift_ban(ADDRESS).await.expect("it answers");
+    reputation.lift_ban(ADDRESS).await.expect("the store responds");
     assert!(bans().await.is_empty());
 }
 
@@ -157,16 +157,16 @@ async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
     let (one, two, three) =
         tokio::join!(redis.reputation("cm-1", HOUR), redis.reputation("cm-2", HOUR), redis.reputation("cm-3", HOUR));
-    one.record_failure(ADDRESS, &account("juliet")).await.expect("it answers");
+    one.record_failure(ADDRESS, &account("juliet")).await.expect("the store responds");
     assert_eq!(two.record_failure(ADDRESS, &account("juliet")).await.map(|failures| failures.per_account), Ok(2));
 
-    one.exchange(&[(ADDRESS, 40), (OTHER_ADDRESS, 1)]).await.expect("it answers");
-    two.exchange(&[(ADDRESS, 2)]).await.expect("it answers");
-    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("it answers");
+    one.exchange(&[(ADDRESS, 40), (OTHER_ADDRESS, 1)]).await.expect("the store responds");
+    two.exchange(&[(ADDRESS, 2)]).await.expect("the store responds");
+    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("the store responds");
     assert_eq!(shared.connections, [(ADDRESS, 42), (OTHER_ADDRESS, 1)].into());
     // A connection manager's report replaces its previous one.
-    one.exchange(&[]).await.expect("it answers");
-    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("it answers");
+    one.exchange(&[]).await.expect("the store responds");
+    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("the store responds");
     assert_eq!(shared.connections, [(ADDRESS, 2)].into());
 }
 

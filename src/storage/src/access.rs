@@ -77,7 +77,7 @@ pub(crate) async fn raise_generation(
 }
 
 impl SqlStore {
-    /// The access of at most `limit` accounts of a host, in the order of their JIDs, after `after`.
+    /// Lists the [`Access`] records of at most `limit` accounts of a host, in JID order, starting after `after`.
     pub async fn access_by_account(
         &self,
         host: &str,
@@ -92,8 +92,8 @@ impl SqlStore {
         Ok(read_all(&self.reader.rows(sql, &values).await?)?)
     }
 
-    /// Raises an account's generation from any router, and deletes its console sessions and API tokens. The caller must then tell the
-    /// account's leader.
+    /// Increments an account's credential generation, and deletes its console sessions and API tokens. Any router may call this, and
+    /// must then notify the leader of the account's shard.
     pub async fn end_generation(&self, account: &BareJid) -> Result<(), StoreError> {
         for sql in [RAISE_GENERATION, DELETE_TOKENS] {
             self.reader.rows(sql, &[Value::Jid(account)]).await?;

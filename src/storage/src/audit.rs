@@ -11,7 +11,7 @@ use crate::sql::Record;
 /// The number of entries that one statement of a search scans.
 const SEARCH_STEP: u64 = 500;
 
-/// An entry of the audit log, without its id, time and front end.
+/// An entry of the audit log, without its id, its time and the interface through which the command was run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Who ran the command.
@@ -24,7 +24,7 @@ pub struct Entry {
     pub input: String,
     /// The outcome of the audited action.
     pub outcome: String,
-    /// The accounts that the entry names, as JSON. `None` if its writer has not recorded them.
+    /// The accounts that the entry mentions, as JSON. `None` if they were not recorded when the entry was written.
     pub subjects: Option<String>,
 }
 
@@ -37,7 +37,7 @@ pub struct ListedEntry {
     pub at: u64,
     /// As [`Entry::actor`].
     pub actor: String,
-    /// The front end through which the command was run.
+    /// The interface through which the command was run.
     pub via: String,
     /// As [`Entry::command`].
     pub command: String,
@@ -114,7 +114,7 @@ impl SqlStore {
             Value::OptionalText(entry.subjects.as_deref()),
         ];
         let row = self.reader.ready_database()?.row(sql, &values).await?;
-        Ok(row.ok_or_else(|| StoreError::Broken("an audit entry got no id".into()))?.number("id")?)
+        Ok(row.ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?.number("id")?)
     }
 
     /// Sets an entry's outcome to `outcome`, or to `if_erased` if an erasure has changed its `subjects` since it was appended.
@@ -172,7 +172,7 @@ impl SqlStore {
         let values = [Value::number(before), Value::number(limit)];
         let deleted = self.reader.rows(sql, &values).await?.len() as u64;
         if deleted < limit {
-            // The entries that these incomplete erasures could not rewrite have now expired.
+            // Also delete the pending erasures from before that time: the audit entries that they could not rewrite have now expired.
             let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
             self.reader.rows(sql, &values).await?;
         }
@@ -184,10 +184,10 @@ impl SqlStore {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
         let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::number(now)]).await?;
-        Ok(row.ok_or_else(|| StoreError::Broken("an erasure got no pseudonym".into()))?.get("pseudonym")?)
+        Ok(row.ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?.get("pseudonym")?)
     }
 
-    /// Deletes the only link between an account and its pseudonym.
+    /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.
     pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
         self.reader.rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)]).await.map(drop)
     }

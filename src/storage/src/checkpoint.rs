@@ -15,8 +15,8 @@ use tracing::debug;
 
 use crate::database::Database;
 
-/// The number of writes between checkpoints. Under load that is a few milliseconds' worth of pages, and a quiet hour triggers no
-/// checkpoint.
+/// The number of writes between checkpoints. Under load, this many writes take a few milliseconds. An idle server runs no
+/// checkpoints.
 pub(crate) const WRITES_PER_CHECKPOINT: usize = 128;
 
 /// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change in nearly every

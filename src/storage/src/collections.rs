@@ -1,4 +1,4 @@
-//! The SQL of ordered collections.
+//! The SQL for ordered collections: an account's keyed items, sorted by position.
 
 use std::ops::RangeInclusive;
 

@@ -38,7 +38,7 @@ const TABLES: [&str; 24] = [
     "bridge_reports",
     "deployment_secrets",
 ];
-/// The secret that ties a database to its cluster's Raft logs.
+/// The name of the deployment secret that ties a database to its cluster's Raft logs. It is not copied.
 const CLUSTER_SECRET: &str = "cluster";
 const CHUNK_BYTES: usize = 1 << 20;
 
@@ -178,7 +178,7 @@ fn write_value(out: &mut String, row: &SqliteRow, index: usize, kind: &str) -> R
             for character in String::from_utf8_lossy(bytes).chars() {
                 match character {
                     '\\' | '\t' | '\n' | '\r' => {
-                        write!(out, "{}", character.escape_default()).expect("a string takes any text")
+                        write!(out, "{}", character.escape_default()).expect("writing to a String cannot fail")
                     }
                     _ => out.push(character),
                 }

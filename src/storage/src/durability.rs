@@ -1,11 +1,11 @@
-//! Checks how durable the database's commits are, and thus how far promise P1 holds. A database can be configured so that it may lose
+//! Checks how durable the database's commits are, and thus how far guarantee P1 holds. A database can be configured so that it may lose
 //! acknowledged commits.
 
 use vesta_engine::StoreError;
 
 use crate::database::Database;
 
-/// The failures that acknowledged data survives.
+/// Describes which database failures acknowledged writes survive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Durability {
     /// Data survives a crash or power loss of the database's machine.
@@ -58,7 +58,7 @@ async fn read_settings(database: &Database) -> Result<Settings, StoreError> {
 fn assess(settings: &Settings) -> Durability {
     let mut faults = Vec::new();
     if settings.synchronous_commit == "off" {
-        faults.push("synchronous_commit is off: a crash loses the last moments of acknowledged data");
+        faults.push("synchronous_commit is off: a crash loses the most recently acknowledged writes");
     }
     if settings.fsync != "on" {
         faults.push("fsync is off: a crash of the machine may lose or damage everything");
@@ -67,7 +67,7 @@ fn assess(settings: &Settings) -> Durability {
         faults.push("full_page_writes is off: a power cut may damage tables");
     }
     if settings.data_sync_retry == "on" {
-        faults.push("data_sync_retry is on: what a failing disk did not take may be lost unnoticed");
+        faults.push("data_sync_retry is on: failed disk writes may be lost silently");
     }
     let crash = faults.is_empty();
     let waits_for_standby = matches!(settings.synchronous_commit.as_str(), "on" | "remote_apply" | "remote_write");
@@ -79,7 +79,7 @@ fn assess(settings: &Settings) -> Durability {
         }
         (true, false) => {
             "PostgreSQL writes each commit to the disk before it is acknowledged; no synchronous standby is \
-                          set, so a failover may lose the last moments"
+                          set, so a failover may lose the most recent writes"
                 .into()
         }
     };

@@ -12,7 +12,7 @@ use crate::message_store::peer;
 const BATCH_SIZE: u64 = 2_000;
 
 impl SqlStore {
-    /// Splits the numbers of all accounts' message stores into ranges of [`BATCH_SIZE`].
+    /// Splits the message store ids (the column `logs.number`, one per account) into inclusive ranges of [`BATCH_SIZE`].
     async fn owner_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
         let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
         let last = row.map_or(Ok(0), |row| row.number("last"))?;

@@ -41,7 +41,7 @@ pub(crate) enum Fault {
     /// The database is reachable but denies access. This may clear once the operator fixes the cause.
     #[error("{0}")]
     Refused(String),
-    /// The database's encoding, schema or connection pooler is unusable. Found only at start-up.
+    /// The database's encoding, schema or connection pooler is unusable. This is detected only at start-up.
     #[error("{0}")]
     Unsuitable(String),
     /// This transaction lost a conflict with another or timed out on a lock. Other transactions may succeed.
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn sqlstate_codes_map_to_fault_kinds() {
         let kind = |code: &str| match from_code(code, String::new()) {
-            Fault::Unavailable(_) => "away",
+            Fault::Unavailable(_) => "unavailable",
             Fault::Refused(_) | Fault::Unsuitable(_) => "refused",
             Fault::Contended(_) => "contended",
             Fault::Broken(_) => "broken",
@@ -152,12 +152,12 @@ mod tests {
             ("40P01", "contended"),
             ("55P03", "contended"),
             ("57014", "contended"),
-            ("08006", "away"),
-            ("53100", "away"),
-            ("53300", "away"),
-            ("57P01", "away"),
-            ("57P03", "away"),
-            ("25006", "away"),
+            ("08006", "unavailable"),
+            ("53100", "unavailable"),
+            ("53300", "unavailable"),
+            ("57P01", "unavailable"),
+            ("57P03", "unavailable"),
+            ("25006", "unavailable"),
             ("28P01", "refused"),
             ("3D000", "refused"),
             ("42501", "refused"),
@@ -165,8 +165,8 @@ mod tests {
             ("42P01", "broken"),
             // SQLite: BUSY_SNAPSHOT, FULL, IOERR_FSYNC, CONSTRAINT_FOREIGNKEY.
             ("517", "contended"),
-            ("13", "away"),
-            ("1034", "away"),
+            ("13", "unavailable"),
+            ("1034", "unavailable"),
             ("787", "broken"),
         ] {
             assert_eq!(kind(code), expected, "code {code}");

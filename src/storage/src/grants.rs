@@ -62,7 +62,7 @@ async fn holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Re
 }
 
 impl SqlStore {
-    /// Records a removal as pending for a name without an account, so that the grants to that name are revoked.
+    /// Records a pending removal for a JID that has no account, so that other accounts' grants to that JID are revoked.
     pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "INSERT INTO pending_removals (account) SELECT $1 \
                    WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";

@@ -1,4 +1,4 @@
-//! Implements the engine's store ports ([`Store`]) on SQL: SQLite for one process, PostgreSQL for a cluster.
+//! Implements the engine's [`Store`] trait on SQL: SQLite for one process, PostgreSQL for a cluster.
 //!
 //! | module | subject |
 //! |---|---|
@@ -120,9 +120,9 @@ impl Default for PostgresOptions {
 /// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
 /// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
 const POSTGRES_WRITERS: usize = 2;
-/// Connections for reads on SQLite.
+/// The size of the read connection pool on SQLite.
 const SQLITE_READERS: u32 = 4;
-/// How long to wait for a full or failing disk, which seldom recovers by itself.
+/// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
 const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);

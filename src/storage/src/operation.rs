@@ -21,13 +21,13 @@ pub(crate) enum Operation {
     Create { credentials: Credentials, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
-    /// Stores a change with the next credential generation: `false` if there is no account.
+    /// Increments the credential generation and stores an access change: `false` if there is no account.
     RaiseGeneration(Box<AccessChange>),
     /// Removes the account and all its data: `false` if there is no account.
     Remove,
     /// Like [`Operation::Remove`], and records the removal as pending.
     BeginRemoval,
-    /// Ends a pending removal.
+    /// Deletes the record of a pending removal.
     FinishRemoval,
     /// Changes the account's data.
     Change(Vec<Change>),
@@ -41,7 +41,7 @@ pub(crate) enum Operation {
 pub(crate) enum OperationOutput {
     /// Whether the operation had an effect. Always true for data changes.
     Done(bool),
-    /// The result of [`Operation::ReadLogState`].
+    /// The result of [`Operation::ReadMessageStoreState`].
     LogState(MessageStoreState),
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct Reply(Option<ReplyTarget>);
 
 enum ReplyTarget {
     Task(oneshot::Sender<Outcome>),
-    /// The mutex is never locked. It makes writes `Sync`, because a writer shares a batch by reference across its async steps.
+    /// A completion callback. The mutex is never locked: it only makes [`Write`] `Sync`, so that a batch can be borrowed across awaits.
     Callback(Mutex<Callback>),
 }
 
@@ -60,7 +60,7 @@ impl Reply {
 
 impl Drop for Reply {
     fn drop(&mut self) {
-        self.send_once(Err(StoreError::Unavailable("the store was closed meanwhile".into())));
+        self.send_once(Err(StoreError::Unavailable("the store was closed before the operation completed".into())));
     }
 }
 
@@ -110,7 +110,7 @@ impl Queue {
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
         let (task, outcome) = oneshot::channel();
         self.enqueue(fence, account, operation, ReplyTarget::Task(task));
-        outcome.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed meanwhile".into())))
+        outcome.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed before the operation completed".into())))
     }
 
     /// Queues an operation. `done` is called when the operation is durable or has failed.

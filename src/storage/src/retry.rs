@@ -133,7 +133,7 @@ mod tests {
         assert!(started.elapsed() <= TIMEOUT + MAX_BACKOFF);
         let failed = Instant::now();
         assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
-        assert_eq!(failed.elapsed(), Duration::ZERO, "at once");
+        assert_eq!(failed.elapsed(), Duration::ZERO, "the operation fails immediately");
         assert!(retry.is_unavailable());
 
         tokio::time::sleep_until(recovers_at).await;

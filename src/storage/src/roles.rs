@@ -39,12 +39,12 @@ impl SqlStore {
             .transpose()?)
     }
 
-    /// The role that an administrator or the directory has granted.
+    /// The account's role, whether an administrator or directory synchronization granted it.
     pub async fn role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
         self.query_role("SELECT role, domain FROM admin_roles WHERE account = $1", account).await
     }
 
-    /// The role that an administrator has granted.
+    /// The account's role, only if an administrator granted it directly.
     pub async fn granted_role(&self, account: &BareJid) -> Result<Option<StoredRole>, StoreError> {
         self.query_role("SELECT role, domain FROM admin_roles WHERE account = $1 AND source = ''", account).await
     }

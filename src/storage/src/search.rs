@@ -53,7 +53,7 @@ fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_j
     (!words.is_empty()).then(|| serde_json::json!([account.as_str(), id.0, words.join(" ")]))
 }
 
-/// Brings the index up to date with a transaction's writes.
+/// Updates the search index for a transaction's writes: adds archived messages and removes replaced ones.
 pub(crate) async fn update(
     connection: &mut Connection,
     writes: &[(&BareJid, &Operation)],

@@ -1,4 +1,4 @@
-//! Runs a statement that needs no fence and no retry.
+//! Helpers for administration statements, which run without fencing and without retries.
 
 use vesta_engine::StoreError;
 

@@ -137,7 +137,7 @@ impl Store for SqlStore {
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
         match self.execute_operation(fence, account, Operation::ReadLogState(recent)).await? {
             OperationOutput::LogState(state) => Ok(state),
-            OperationOutput::Done(_) => Err(StoreError::Broken("the state of a log was not read".into())),
+            OperationOutput::Done(_) => Err(StoreError::Broken("the message store's state was not loaded".into())),
         }
     }
 
@@ -269,7 +269,7 @@ impl Store for SqlStore {
         let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1) \
                    ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING value";
         let row = self.reader.row(sql, &[]).await?;
-        let row = row.ok_or_else(|| StoreError::Broken("the generation counter gave no number".into()))?;
+        let row = row.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))?;
         Ok(row.number("value")?)
     }
 
@@ -277,7 +277,7 @@ impl Store for SqlStore {
         let sql = "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING";
         self.reader.rows(sql, &[Value::Text(name), Value::Bytes(&fresh)]).await?;
         let row = self.reader.row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)]).await?;
-        let row = row.ok_or_else(|| StoreError::Broken("the deployment's secret was not kept".into()))?;
+        let row = row.ok_or_else(|| StoreError::Broken("the deployment secret was not stored".into()))?;
         Ok(Secret::new(row.get::<Vec<u8>>("value")?))
     }
 }
@@ -347,7 +347,7 @@ pub(crate) fn read_owner(row: &Row) -> Result<BareJid, Fault> {
     BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
 }
 
-/// Returns `None` for the single row that an empty roster yields.
+/// Reads a roster item. Returns `None` for the single row without a contact that an empty roster yields.
 fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
     let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
     let groups: String = row.get("item_groups")?;

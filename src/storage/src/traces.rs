@@ -111,7 +111,7 @@ impl SqlStore {
         Ok(self.reader.rows(sql, &values).await?.iter().map(item).collect::<Result<_, Fault>>()?)
     }
 
-    /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
+    /// Deletes a value directly, bypassing the leader of its owner's shard. This is safe only for a value that the leader never caches.
     pub async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
         self.reader.rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)

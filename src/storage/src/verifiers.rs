@@ -21,7 +21,7 @@ use crate::reader::Reader;
 
 /// The maximum number of queued reads. Further ones fail as `Unavailable` (P7).
 const QUEUED_READS_MAX: usize = 8_192;
-/// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
+/// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few statements are prepared.
 const BATCH_SIZES: [usize; 3] = [1, 8, 32];
 
 static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| BATCH_SIZES.map(statement));
@@ -82,7 +82,7 @@ impl Verifiers {
             }
             mpsc::error::TrySendError::Closed(_) => StoreError::Unavailable("the store is closed".into()),
         })?;
-        answer.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed meanwhile".into())))
+        answer.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed before the operation completed".into())))
     }
 }
 

@@ -46,7 +46,8 @@ pub(crate) struct Writer {
     connection: Option<Connection>,
     /// When the next transaction may begin.
     next_transaction_at: Instant,
-    /// Whether the batch was refused once. After a commit with an unknown outcome, its message store entries may already exist.
+    /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
+    /// as they may after a commit with an unknown outcome.
     is_retry: bool,
     /// The number of writes since `checkpoint_due` was last notified.
     writes_since_checkpoint: usize,
@@ -184,7 +185,7 @@ impl Writer {
         let outcomes = match outcomes {
             Ok(outcomes) => outcomes,
             Err(fault) => {
-                // Reconnecting costs far more than the refused statement did.
+                // After a rejected statement, roll back and keep the connection, because reconnecting is expensive.
                 if matches!(fault, Fault::Broken(_))
                     && let Ok(Ok(())) = timeout(OPERATION_TIMEOUT, connection.rollback()).await
                 {
@@ -320,7 +321,7 @@ mod tests {
         assert_eq!(shards(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
         let parts = split([1, 1, 1].map(write).into(), &broken).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1], vec![1, 1]]);
-        assert!(split([1].map(write).into(), &broken).is_err(), "a single write that is refused has failed");
+        assert!(split([1].map(write).into(), &broken).is_err(), "a batch of one write cannot be split");
     }
 
     #[test]

@@ -39,7 +39,7 @@ impl Histogram {
         self.0.observe(duration.as_secs_f64(), None, None);
     }
 
-    /// Records the age of a trace. A trace that is exported becomes its bucket's exemplar.
+    /// Records `age`, the time since `trace` began. If the trace is exported, it becomes its bucket's exemplar.
     pub fn observe_trace(&self, age: Duration, trace: Trace) {
         if !tracer().is_some_and(|tracer| tracer.is_exemplar(trace, age)) {
             return self.observe(age);

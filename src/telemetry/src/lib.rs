@@ -1,4 +1,4 @@
-//! Instruments that are cheap enough for every stanza. The server's `telemetry` module exports what they record.
+//! Metrics and tracing primitives that are cheap enough to use for every stanza. The server's `telemetry` module exports their data.
 //!
 //! | file | subject |
 //! |---|---|
@@ -23,7 +23,7 @@ pub use span::{FinishedSpan, Span, Value};
 pub use trace::{Sampling, Trace};
 pub use tracer::{TRACED_ACCOUNTS_MAX, Tracer, TracerConfig, trace_account, tracer};
 
-/// Microseconds since 1970. Spans of different machines share only the wall clock.
+/// The wall-clock time in microseconds since 1970. Spans use the wall clock because it is the only one that machines share.
 #[allow(clippy::disallowed_methods, reason = "only measurements depend on this clock")]
 fn now() -> u64 {
     let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

@@ -17,7 +17,7 @@ pub struct Queue {
     name: &'static str,
     description: &'static str,
     items: AtomicU64,
-    /// The bits of an `f64`.
+    /// The last reported utilization, stored as the bits of an `f64`.
     utilization: AtomicU64,
     dropped: AtomicU64,
 }
@@ -25,14 +25,14 @@ pub struct Queue {
 /// A sample of all queues of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct QueueLevel {
-    /// The items in all of them.
+    /// The total number of items in the sampled queues.
     pub items: usize,
     /// The utilization of the fullest queue, from 0 to 1.
     pub utilization: f64,
 }
 
 impl QueueLevel {
-    /// One queue that holds `items` of at most `limit`.
+    /// The level of a single queue that holds `items` and has the capacity `limit`.
     pub fn of(items: usize, limit: usize) -> Self {
         Self { items, utilization: items as f64 / limit.max(1) as f64 }
     }
@@ -50,7 +50,7 @@ impl FromIterator<QueueLevel> for QueueLevel {
 }
 
 impl Queue {
-    /// `description` is for the manual: what the queue holds, and what happens when it is full.
+    /// Declares a kind of queue. `description` appears in the manual, and says what the queue holds and what happens when it is full.
     pub const fn new(name: &'static str, description: &'static str) -> Self {
         Self { name, description, items: AtomicU64::new(0), utilization: AtomicU64::new(0), dropped: AtomicU64::new(0) }
     }
@@ -65,7 +65,7 @@ impl Queue {
         self.description
     }
 
-    /// Publishes a sample.
+    /// Sets the depth and utilization gauges from a sample.
     pub fn report(&self, level: QueueLevel) {
         self.items.store(level.items as u64, Ordering::Relaxed);
         self.utilization.store(level.utilization.to_bits(), Ordering::Relaxed);

@@ -1,10 +1,10 @@
-//! One step of a trace.
+//! Lightweight spans, each of which times one step of a trace.
 
 use smallvec::SmallVec;
 
 use crate::{Trace, now, tracer};
 
-/// A step that has begun. The default belongs to no trace. A span that is dropped without [`Span::end`] is not exported.
+/// A span in progress. The default value belongs to no trace. A span that is dropped without [`Span::end`] is not exported.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Span {
     /// The context for this span's children.
@@ -31,20 +31,20 @@ pub struct FinishedSpan {
     pub span_id: u64,
     /// The parent's id, unless this is the root span.
     pub parent_id: Option<u64>,
-    /// The step.
+    /// The span's name.
     pub name: &'static str,
-    /// When the step began.
+    /// The span's start time.
     pub start: u64,
-    /// When it ended.
+    /// The span's end time.
     pub end: u64,
-    /// The error condition, if it failed.
+    /// The error condition, if the step failed.
     pub error: Option<&'static str>,
-    /// Its attributes, including `vesta.sampling.reason`.
+    /// The span's attributes, including `vesta.sampling.reason`.
     pub attributes: SmallVec<[(&'static str, Value); 4]>,
 }
 
 impl Span {
-    /// The root span, which began with the trace.
+    /// Returns the trace's root span, whose start time is the trace's.
     pub fn root(trace: Trace) -> Self {
         Self { trace: Trace { span: 0, ..trace }, parent: None, start: trace.start }
     }
@@ -62,7 +62,7 @@ impl Span {
         self.trace
     }
 
-    /// Ends the step, and exports it if its trace is sampled, has become slow, or has failed here.
+    /// Ends the span. Exports it if its trace is sampled or has become slow, or if `error` is set.
     pub fn end(self, name: &'static str, error: Option<&'static str>, attributes: &[(&'static str, Value)]) {
         if self.start != 0
             && let Some(tracer) = tracer()

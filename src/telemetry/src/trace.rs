@@ -10,25 +10,25 @@ use crate::{now, tracer};
 /// Whether a trace was chosen for export when it began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Sampling {
-    /// Its spans are exported only if they are slow or fail.
+    /// Not sampled. The trace's spans are exported only if they are slow or fail.
     #[default]
     No,
-    /// Chosen at random.
+    /// Sampled at random, according to the configured ratio.
     Ratio,
-    /// An operator is tracing its account.
+    /// Sampled because an operator is tracing an account that it involves.
     OnDemand,
 }
 
-/// A trace, and the span that new spans are children of. The default is [`Trace::NONE`].
+/// A trace context: the trace's id and the parent span of new spans. The default is [`Trace::NONE`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trace {
     /// When the trace began, in microseconds since 1970, and the first half of its id. Zero if there is no trace.
     pub start: u64,
-    /// The random half of its id.
+    /// The random second half of the trace's id.
     pub random: u64,
     /// The current span's number within the trace. The root span is 0.
     pub span: u32,
-    /// Whether it was chosen for export.
+    /// Whether the trace was sampled for export.
     pub sampling: Sampling,
 }
 
@@ -58,7 +58,7 @@ impl Trace {
     /// The time since the trace began.
     ///
     /// # Errors
-    /// The trace began in the future by so much: this node's clock is behind the clock of the node where it began.
+    /// The trace's start is in the future, because this node's clock is behind the starting node's. The error holds the difference.
     pub fn age(self) -> Result<Duration, Duration> {
         let now = now();
         now.checked_sub(self.start).map(Duration::from_micros).ok_or_else(|| Duration::from_micros(self.start - now))

@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 
 use crate::{FinishedSpan, Sampling, Span, Trace, Value, now};
 
-/// How many accounts can be traced at a time. One more replaces the one that would expire first.
+/// How many accounts can be traced at a time. Beyond that, the account whose tracing expires first is evicted.
 pub const TRACED_ACCOUNTS_MAX: usize = 16;
 const SECOND: u64 = 1_000_000;
 
@@ -24,14 +24,14 @@ pub struct TracerConfig {
     pub ratio: f64,
     /// The age from which a trace counts as slow.
     pub slow_threshold: Duration,
-    /// The limit on each of: sampled traces, on-demand traces, spans of slow traces, and failed spans.
+    /// The rate limit per second. It applies separately to sampled traces, on-demand traces, spans of slow traces, and failed spans.
     pub per_second: u32,
 }
 
 /// The sampler and exporter of a process.
 pub struct Tracer {
     config: TracerConfig,
-    /// A trace whose random half is at most this is sampled.
+    /// A trace is sampled if its [`Trace::random`] is at most this value.
     threshold: u64,
     sampled_limit: RateLimit,
     on_demand_limit: RateLimit,
@@ -72,7 +72,7 @@ impl Tracer {
         }
     }
 
-    /// Makes this the process's tracer, unless it has one.
+    /// Installs this tracer as the process's global one, unless one is already installed.
     pub fn install(self) {
         TRACER.get_or_init(|| self);
     }

@@ -38,7 +38,7 @@ pub enum AccountAction {
         /// The resourcepart, `None` for all.
         resource: Option<String>,
     },
-    /// Send an IQ on a service's own behalf to one of its entities, such as a room.
+    /// Send an IQ from a service's own address to one of its entities, such as a room.
     Ask {
         /// Whether the IQ has type `set` rather than `get`.
         is_set: bool,
@@ -86,7 +86,7 @@ pub enum ClusterCommand {
 pub enum Outcome {
     /// The command succeeded and has no result.
     Done,
-    /// The result payload of [`AccountAction::Ask`], if it has one.
+    /// The result payload of [`AccountAction::SendIq`], if it has one.
     Answered(Element),
 }
 
@@ -126,9 +126,9 @@ pub struct UserRecord {
 pub struct SessionRecord {
     /// The session's full JID.
     pub jid: FullJid,
-    /// The connection manager that holds it.
+    /// The name of the connection manager that holds the session.
     pub manager: String,
-    /// The shard of its account.
+    /// The shard of the session's account.
     pub shard: ShardId,
     /// The bind time, in milliseconds since the Unix epoch.
     pub bound_at_ms: u64,
@@ -175,7 +175,7 @@ pub struct RouterStatus {
     pub name: String,
     /// The router's network address.
     pub address: String,
-    /// Whether the answering node reaches it.
+    /// Whether the answering node can reach the router.
     pub reachable: bool,
     /// Whether the router is leaving because it is decommissioned, surplus, or replaced by another of the same name.
     pub is_leaving: bool,
@@ -190,7 +190,7 @@ pub struct RouterStatus {
 pub struct ManagerStatus {
     /// The connection manager's name.
     pub name: String,
-    /// How many sessions it holds in the shards that the answering node has a replica of.
+    /// The manager's number of sessions, counting only the shards that the answering node has a replica of.
     pub sessions: u64,
 }
 

@@ -80,7 +80,8 @@ pub enum ToRouter {
         /// [`VERSION`] of the sender.
         version: u32,
     },
-    /// A step of SASL. Answered by [`ToManager::Answered`] or [`ToManager::NotLeader`].
+    /// Requests one step of a password login: a SCRAM salt, or the check of a proof or password. Answered
+    /// by [`ToManager::Answered`] or [`ToManager::NotLeader`].
     Ask {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -89,11 +90,11 @@ pub enum ToRouter {
         /// The login's trace.
         trace: Trace,
     },
-    /// A login with any credential. Answered by [`ToManager::Verdict`] or [`ToManager::NotLeader`].
+    /// Asks the router to verify a login with any kind of credential. Answered by [`ToManager::Verdict`] or [`ToManager::NotLeader`].
     Login {
         /// The request id, echoed in the answer.
         request: RequestId,
-        /// The attempt.
+        /// The login attempt to verify.
         attempt: Box<Attempt>,
         /// The login's trace.
         trace: Trace,
@@ -170,7 +171,8 @@ pub enum ToRouter {
         /// The high-water mark of the received stanzas for each room that the session is in.
         high_water_marks: HighWaterMarks,
     },
-    /// Confirms every [`ToManager::Deliver`] up to this receipt. The stanzas that must be retained are now held by two nodes.
+    /// Confirms that the manager has received every [`ToManager::Deliver`] up to `receipt`. Both the manager and the router now have a
+    /// copy of the stanzas that must be retained.
     Taken {
         /// The highest receipt number received.
         receipt: u64,
@@ -249,11 +251,11 @@ pub enum ToRouter {
 pub struct Relay {
     /// The other manager's [`ManagerName::incarnation`]: the recipient on the way to the router, the sender on the way from it.
     pub peer: u64,
-    /// Chosen by the requester, and repeated in the response.
+    /// The request id, chosen by the requester and repeated in the response.
     pub id: u64,
     /// The kind of message.
     pub kind: RelayKind,
-    /// Opaque to routers.
+    /// The message's content, which routers do not interpret.
     pub payload: bytes::Bytes,
 }
 
@@ -265,7 +267,7 @@ impl Relay {
 /// The kinds of [`Relay`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelayKind {
-    /// Asks for a response.
+    /// A request, which the recipient answers with a response.
     Request,
     /// The response to a request.
     Response,
@@ -377,7 +379,7 @@ pub enum ToManager {
     Leaders(Vec<Leader>),
     /// The answer to [`ToRouter::Ask`].
     Answered {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The answer.
         answer: Answer,
@@ -386,37 +388,37 @@ pub enum ToManager {
     },
     /// The answer to [`ToRouter::Login`].
     Verdict {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
-        /// The verdict.
+        /// The result of verifying the login attempt.
         verdict: Box<Verdict>,
         /// The account's credential generation ([`StreamDetails::generation`]), if the login is granted.
         generation: Option<u64>,
     },
     /// The answer to [`ToRouter::Bind`].
     Bound {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The bound session, or the error.
         result: Result<BoundSession, StanzaError>,
     },
     /// The answer to [`ToRouter::Resume`].
     Resumed {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The resumed session, or the reason for refusal.
         result: Result<ResumedSession, Refusal>,
     },
     /// The answer to [`ToRouter::Register`].
     Registered {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The result or error to send.
         stanza: Arc<Envelope>,
     },
     /// The answer to a request that this router cannot serve. The manager should ask the shard's leader, or retry later.
     NotLeader {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The shard's leader, as far as the sender knows.
         leader: Leader,
@@ -432,7 +434,7 @@ pub enum ToManager {
     },
     /// A stanza for sessions of this manager. If the stanza has no `to`, the manager fills in each session's full JID.
     Deliver {
-        /// The shard that sends.
+        /// The shard of the recipients.
         shard: ShardId,
         /// The term of the shard's leader. The manager must refuse frames from an older term.
         term: Term,
@@ -467,12 +469,12 @@ pub enum ToManager {
     Relay(Relay),
     /// The answer to [`ToRouter::PeerCall`].
     PeerReply {
-        /// The request's number.
+        /// The id of the request that this frame answers.
         request: RequestId,
         /// The answer.
         reply: Box<crate::peers::PeerReply>,
     },
-    /// Asks the manager to open a stream for this [queue](crate::peers).
+    /// Asks the manager to connect to the remote server that this [outbound queue](crate::peers) is for.
     Dial(BareJid),
     /// The answer to [`ToRouter::Ping`].
     Pong,
@@ -524,7 +526,7 @@ pub struct ResumedSession {
 pub enum Announced {
     /// The session continues. The manager must retransmit every inbound frame after `accepted`.
     Continues {
-        /// The term of the answering leader. The answer is void in any newer term.
+        /// The term of the answering leader. The manager must ignore this answer once it knows of a newer term.
         term: Term,
         /// The last inbound frame that has been processed.
         accepted: Sequence,

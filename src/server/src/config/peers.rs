@@ -85,7 +85,7 @@ impl Default for Federation {
 }
 
 impl Federation {
-    /// Whether federation is enabled, which it is if it has a listener.
+    /// Whether federation is enabled: it has at least one listen address.
     pub fn is_enabled(&self) -> bool {
         !self.starttls.is_empty() || !self.direct_tls.is_empty()
     }
@@ -158,7 +158,7 @@ fn normalize_domain(key: &'static str, domain: &str) -> Result<String, ConfigErr
         .map_err(|error| ConfigError::Invalid { key, reason: format!("{domain:?} is not a domain: {error}") })
 }
 
-/// Checks both tables, brings domains into their canonical form, and gives each component its host.
+/// Validates `[federation]` and `[components]`, normalizes their domains, and assigns each component to a virtual host.
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     let (Settings { federation, components, hosts, modules, .. }, invalid) =
         (settings, |key, reason| Err(ConfigError::Invalid { key, reason }));

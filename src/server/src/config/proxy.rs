@@ -35,7 +35,7 @@ impl Default for Proxy {
     }
 }
 
-/// The module's configuration, if the proxy is enabled.
+/// Builds the configuration of the XEP-0065 module. `None` if the proxy is disabled.
 pub fn module(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
     let (domain, port) =
         (hosts[0].domain.clone(), proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(PORT));

@@ -12,7 +12,7 @@ use super::document::{Node, schema};
 use super::load::{key_paths, modules_of, validate};
 use super::normalize::normalize;
 
-/// The keys that can change only for all domains at once.
+/// The keys that can change at run time, but only globally and not per domain.
 const GLOBAL_KEYS: [&str; 8] = [
     "federation.allow",
     "federation.deny",

@@ -88,7 +88,7 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
     settings.telemetry.headers.with_lines(&lines).map_err(|reason| ConfigError::Invalid { key: KEY, reason })
 }
 
-/// Puts the content of the modules' secret files into their configuration.
+/// Reads the TURN server's secret file, if one is needed, into the modules' configuration.
 ///
 /// # Errors
 /// A file cannot be read or is empty, or a TURN server has no secret.

@@ -118,7 +118,7 @@ pub fn base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
     })
 }
 
-/// Checks the three tables, and brings URLs into their canonical form.
+/// Validates `[web]`, `[files]` and `[acme]`, and normalizes their URLs.
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     let Settings { web, files, acme, .. } = settings;
     if let Some(url) = &mut web.public_url {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Why a call failed, for the operator.
+/// A failed Kubernetes API call, with a message for the operator.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Kubernetes API: {0}")]
 pub struct ApiError(String);
@@ -95,7 +95,7 @@ impl Api {
         Ok(self.client.request(method, url).bearer_auth(read_service_account_file("token")?.trim()))
     }
 
-    /// The response's object, or `None` for status 404.
+    /// Sends a request and returns the JSON response, or `None` for status 404.
     async fn send(&self, request: RequestBuilder) -> Result<Option<Value>, ApiError> {
         let response = request.send().await.map_err(error_with_causes)?;
         let (status, body) = (response.status(), response.json::<Value>().await);
@@ -115,7 +115,7 @@ fn read_service_account_file(name: &str) -> Result<String, ApiError> {
     std::fs::read_to_string(&path).map_err(|error| ApiError(format!("cannot read {}: {error}", path.display())))
 }
 
-/// An error with its causes, which reqwest leaves out of its own message.
+/// Formats an error with its chain of causes, which reqwest omits from its own message.
 fn error_with_causes(error: impl std::error::Error + 'static) -> ApiError {
     let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
     ApiError(causes.map(ToString::to_string).collect::<Vec<_>>().join(": "))

@@ -50,7 +50,7 @@ pub(super) struct Destination {
 }
 
 impl Export {
-    /// Resolves the settings and the variables.
+    /// Combines the `[telemetry]` settings with the `OTEL_*` variables in `environment`.
     ///
     /// # Errors
     /// `telemetry.otlp` is not an HTTP or HTTPS URL.
@@ -109,7 +109,7 @@ impl Variables {
         value
     }
 
-    /// An exporter option, from the signal's own variable or else from the general one.
+    /// Reads an exporter option from `OTEL_EXPORTER_OTLP_<SIGNAL>_<OPTION>`, or else from `OTEL_EXPORTER_OTLP_<OPTION>`.
     fn option<T>(
         &mut self,
         signal: &str,

@@ -36,14 +36,14 @@ pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
 /// Replaces the directives of a filter that is in use.
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
-/// A filter for events that pass both [`filter`] and `wanted`. It rejects spans, which then cost one comparison unless they are exported.
+/// A filter for events that pass both [`filter`] and `is_wanted`. It rejects all spans, so an unexported span costs one comparison.
 pub(super) fn event_filter(
     directives: &str,
     wanted: fn(&Metadata<'_>) -> bool,
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
     let wanted = filter_fn(move |metadata| metadata.is_event() && wanted(metadata));
     let (by_level, handle) = reload::Layer::new(filter(directives)?);
-    // The hint keeps `wanted` from lowering the maximum level.
+    // The hint keeps `is_wanted` from lowering the maximum level.
     Ok((FilterExt::<Registry>::and(by_level, wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 

@@ -7,8 +7,8 @@
 //! | `stderr` | the buffer in front of stderr |
 //! | `environment` | the export's settings, from the file and the `OTEL_*` variables |
 //! | `transport` | gRPC and HTTP connections to the receiver |
-//! | `otlp` | the pipelines of the three signals |
-//! | `signal` | one signal's queue and counters |
+//! | `otlp` | the export pipelines of traces, metrics and logs |
+//! | `signal` | the export queue and counters of one OpenTelemetry signal |
 //! | `spans` | spans of messages and logins, converted for the SDK |
 //! | `metrics` | the registry behind `/metrics`, as OTLP data points |
 //! | `process` | process and runtime metrics |
@@ -54,7 +54,7 @@ pub enum TelemetryError {
     /// `telemetry.log` is not a valid filter.
     #[error("telemetry.log: {0}")]
     Filter(#[from] tracing_subscriber::filter::ParseError),
-    /// `telemetry.otlp` is not an address.
+    /// `telemetry.otlp` is not an HTTP or HTTPS URL.
     #[error("telemetry.otlp: {receiver:?} is not an address like http://127.0.0.1:4317")]
     Receiver {
         /// The configured value.
@@ -167,7 +167,7 @@ impl Telemetry {
         }
     }
 
-    /// Exports the registry's metrics as well, every `telemetry.metrics_interval`.
+    /// Starts exporting the registry's metrics over OTLP, every `telemetry.metrics_interval`.
     pub fn with_metrics(self, registry: Arc<Registry>) -> Self {
         if let Some(otlp) = &self.otlp {
             otlp.export_metrics(registry);

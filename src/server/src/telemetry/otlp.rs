@@ -57,7 +57,7 @@ macro_rules! exporter {
     }};
 }
 
-/// The pipelines of the signals that have a destination.
+/// The export pipelines of traces, metrics and logs. Each exists only if it has a configured destination.
 #[derive(Debug)]
 pub(super) struct Otlp {
     pub(super) headers: SharedHeaders,
@@ -156,7 +156,7 @@ impl Otlp {
     }
 }
 
-/// The role and the node's name, overridden by `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME`.
+/// Builds the OpenTelemetry resource from the node's role and name. `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME` override them.
 fn resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource {
     let service = match roles {
         Roles::All => "vesta",
@@ -173,7 +173,7 @@ fn resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource 
         .build()
 }
 
-/// Builds the pipeline of spans, and installs the tracer of messages and logins on it.
+/// Builds the span export pipeline, and installs the global [`Tracer`], which sends message and login spans to it.
 fn tracer_provider(
     connection: &Connection,
     signal: Arc<Signal>,
@@ -186,7 +186,7 @@ fn tracer_provider(
     let processor = SharedProcessor::new(BoundedProcessor { signal, processor }, resource);
     let shared = processor.clone();
     Tracer::new(export.tracer, move |span| shared.export(span)).install();
-    // Node operations are rare, so all of them are kept.
+    // Spans of node operations, such as a database migration, are rare, so all of them are sampled.
     let sampler = if export.tracer.ratio > 0.0 { Sampler::AlwaysOn } else { Sampler::AlwaysOff };
     Ok(SdkTracerProvider::builder()
         .with_resource(resource.clone())

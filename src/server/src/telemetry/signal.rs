@@ -1,4 +1,4 @@
-//! The state of one signal's export: its bounded queue, its counters, and one log line when the receiver fails or recovers.
+//! Tracks the export of one OpenTelemetry signal (traces, metrics or logs): its bounded queue, its counters, and receiver outages.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -20,7 +20,7 @@ static SPANS: Queue = Queue::new("telemetry_spans", "Spans waiting for export. W
 static LOGS: Queue =
     Queue::new("telemetry_logs", "Log records waiting for export. When full, further records are dropped.");
 
-/// The export's bounded queues.
+/// The metrics of the span and log export queues.
 pub static QUEUES: [&Queue; 2] = [&SPANS, &LOGS];
 
 /// The export counters. They are global because telemetry, like logging, is process-wide.
@@ -60,7 +60,7 @@ impl ExportMetrics {
     }
 }
 
-/// The state of one signal's export.
+/// The export state of one OpenTelemetry signal: traces, metrics or logs. It logs once when the receiver fails, and once on recovery.
 #[derive(Debug)]
 pub(super) struct Signal {
     name: &'static str,
@@ -256,6 +256,6 @@ mod tests {
         let admitted = (0..QUEUE + 3).filter(|_| signal.try_reserve()).count();
         assert_eq!((admitted, signal.dropped.get()), (QUEUE, 3));
         signal.finish_batch(512, &Ok(()));
-        assert!(signal.try_reserve(), "there is room again");
+        assert!(signal.try_reserve(), "the queue has space again");
     }
 }

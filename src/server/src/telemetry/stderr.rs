@@ -59,11 +59,11 @@ mod tests {
         const LINE: &[u8] = &[b'.'; 100];
         let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
         let (mut queue, guard) = Queue::new(writer, dropped.clone());
-        (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("it never fails"));
+        (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
         assert!(dropped.get() > 0);
         let mut kept = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];
-        reader.read_exact(&mut kept).expect("the others come");
+        reader.read_exact(&mut kept).expect("the lines that were not dropped are written");
         drop((queue, guard));
-        assert_eq!(reader.read(&mut kept).expect("the end"), 0);
+        assert_eq!(reader.read(&mut kept).expect("end of file"), 0);
     }
 }

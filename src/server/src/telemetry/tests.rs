@@ -27,7 +27,7 @@ use tonic::{Request, Response, Status};
 
 use super::*;
 
-/// The log lines of a test.
+/// A log writer that captures the output for a test to inspect.
 #[derive(Clone, Default)]
 pub(super) struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
@@ -179,8 +179,8 @@ fn telemetry_with_sample_events(receiver: &str, metrics: &ExportMetrics) -> Tele
     tracing::dispatcher::with_default(&dispatch, || {
         let _working = tracing::info_span!("take over a shard", shard = 3).entered();
         tracing::info!(shard = 3, "leads");
-        tracing::info!(target: "h2::client", "of the exporter's own connection");
-        let _library = tracing::info_span!(target: "openraft::core", "not the server's own").entered();
+        tracing::info!(target: "h2::client", "an event from the exporter's connection");
+        let _library = tracing::info_span!(target: "openraft::core", "a library's span").entered();
     });
     telemetry
 }

@@ -50,7 +50,7 @@ pub(super) enum Transport {
 }
 
 impl Connection {
-    /// Must be called within a runtime.
+    /// Creates a connection that opens on first use. Must be called within a Tokio runtime.
     pub(super) fn new(destination: &Destination, headers: &SharedHeaders) -> Result<Self, TelemetryError> {
         let transport = match destination.protocol {
             OtlpProtocol::Grpc => grpc_channel(destination).map(Transport::Grpc),
@@ -70,7 +70,7 @@ impl Connection {
         self.destination.headers.add_to(metadata);
     }
 
-    /// The SDK's metrics exporter accepts only the SDK's own instruments, so this request is sent directly.
+    /// Sends a metrics export request directly, because the SDK's metrics exporter accepts only the SDK's own instruments.
     pub(super) async fn export_metrics(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
         let Destination { url, gzip, .. } = &self.destination;
         if let Transport::Grpc(channel) = &self.transport {
@@ -100,7 +100,7 @@ impl Interceptor for Connection {
 
 #[async_trait::async_trait]
 impl HttpClient for Connection {
-    /// Returns the response without its body, which no caller needs.
+    /// Posts an export request. Returns the response without its body, which no caller needs.
     async fn send_bytes(&self, request: http::Request<Bytes>) -> Result<http::Response<Bytes>, HttpError> {
         let Transport::Http(client) = &self.transport else { return Err("this is a gRPC connection".into()) };
         let (head, body) = request.into_parts();

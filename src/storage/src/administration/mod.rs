@@ -3,11 +3,11 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`users`], [`values`] | accounts as administrators see them; modules' values across their owners |
+//! | [`users`], [`values`] | account lists for administrators; queries of modules' values across accounts |
 //! | `port` | the statements available to modules' commands |
 //! | [`settings`] | run-time settings, domains and bans |
 //! | [`webhooks`] | the webhooks' queue |
-//! | `statistics`, `counters`, `reports` | daily figures; shared counters; the states of bridges and directories |
+//! | `statistics`, `counters`, `reports` | daily statistics; shared counters; the states of bridges and directories |
 
 mod counters;
 mod port;

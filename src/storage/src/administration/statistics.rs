@@ -8,7 +8,7 @@ use vesta_engine::StoreError;
 use crate::SqlStore;
 
 const DAY_MS: u64 = 86_400_000;
-/// Rows per statement.
+/// The maximum number of rows that one statement writes.
 const BATCH: usize = 500;
 
 impl SqlStore {
@@ -26,7 +26,7 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Records that these accounts were seen at `now`, each with its client.
+    /// Records that accounts were active at `now`. Each pair in `clients` is an account's JID and the name of its client.
     pub async fn mark_active(&self, clients: &[(String, String)], now: u64) -> Result<(), StoreError> {
         let sql = self.dialect(
         "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e ->> 1 \
@@ -42,7 +42,7 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Computes a host's totals of `today`.
+    /// Computes and stores a host's account and client statistics for the day `today`.
     pub async fn roll_up_statistics(&self, host: &str, today: u64) -> Result<(), StoreError> {
         // Recount yesterday's new accounts too, because some may have been created after yesterday's last roll-up.
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
@@ -61,7 +61,7 @@ impl SqlStore {
         SELECT $1, 'client', $2, client, COUNT(*) AS users FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
         GROUP BY client ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
         self.query(sql, &[host.into(), today.into(), month.into()]).await?;
-        // Of the finished days, only the busiest rooms are kept.
+        // Keep only the 100 busiest rooms of the previous day.
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
         (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";
         self.query(sql, &[host.into(), (today - 1).into()]).await?;
@@ -81,7 +81,7 @@ impl SqlStore {
         rows.last().map(|last| Ok((last.text("account")?, bytes))).transpose()
     }
 
-    /// Sets the size of a host's data on a day.
+    /// Records the size in bytes of a host's stored data for one day.
     pub async fn set_storage_figure(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) VALUES ($1, 'storage', $2, '', $3) \
                ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";

@@ -6,7 +6,7 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::sql::Record;
 
-/// An account. Times are milliseconds since 1970.
+/// An account as it is listed for administrators. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]
 pub struct StoredUser {
     /// The account's bare JID.
@@ -39,14 +39,14 @@ impl UserQuery<'_> {
     }
 }
 
-/// The condition of a [`UserQuery`], with three parameters.
+/// The SQL condition of a [`UserQuery`]. Its parameters are the domain, the search pattern and `only_locked`.
 macro_rules! matching {
     () => {
         "a.domain = $1 AND a.account LIKE $2 ESCAPE '!' AND (l.account IS NOT NULL OR CAST($3 AS BIGINT) = 0)"
     };
 }
 
-/// The order of [`SqlStore::sorted_users`]. `$4` names the field.
+/// The `ORDER BY` clause of [`SqlStore::sorted_users`]. `$4` names the sort field.
 macro_rules! order_by {
     ($direction:literal) => {
         concat!(
@@ -127,7 +127,7 @@ impl SqlStore {
         self.query(sql, &params).await?.iter().map(read).collect()
     }
 
-    /// How many accounts match.
+    /// Counts the accounts that match `query`.
     pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<u64, StoreError> {
         let sql = concat!(
             "SELECT COUNT(*) AS count FROM accounts a LEFT JOIN account_locks l ON l.account = a.account WHERE ",

@@ -1,5 +1,5 @@
-//! The webhooks' queue. Any router may deliver any row, after claiming it. A status is `pending`, `delivered` or `failed`, and times are
-//! milliseconds since 1970.
+//! The SQL of the webhook delivery queue. Any router may deliver any row, after claiming it. A status is `pending`, `delivered` or
+//! `failed`, and times are milliseconds since 1970.
 
 use vesta_engine::StoreError;
 
@@ -21,7 +21,7 @@ pub struct StoredDelivery {
     pub created_at: u64,
     /// When the next attempt is due.
     pub due_at: u64,
-    /// The last response, or error.
+    /// The response or error of the last attempt.
     pub response: String,
 }
 
@@ -64,7 +64,7 @@ impl SqlStore {
         now: u64,
         until: u64,
     ) -> Result<Vec<ClaimedDelivery>, StoreError> {
-        // The outer condition is checked again after a concurrent claim.
+        // The outer `due_at <= $2` is re-evaluated after a concurrent claim commits, so two routers never claim the same row.
         let sql = "UPDATE webhook_deliveries SET due_at = $3, attempts = attempts + 1 WHERE webhook = $1 AND due_at <= $2 AND id IN \
                  (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status = 'pending' AND due_at <= $2 ORDER BY due_at LIMIT 16) \
                  RETURNING id, body, attempts";
@@ -90,7 +90,7 @@ impl SqlStore {
             .map(drop)
     }
 
-    /// Deletes the finished deliveries, except the newest `kept`.
+    /// Deletes the finished deliveries, except the newest `keep_count`.
     pub async fn prune_deliveries(&self, webhook: &str, kept: u64) -> Result<(), StoreError> {
         let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' AND id <= \
                  (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' ORDER BY id DESC LIMIT 1 OFFSET $2)";

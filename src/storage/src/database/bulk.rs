@@ -170,7 +170,7 @@ impl BulkStatement {
     }
 }
 
-/// A column's values.
+/// Collects one column's values. Fails if `convert` rejects a value because it has the wrong type.
 fn collect<'v, 'a: 'v, T>(
     values: impl Iterator<Item = &'v Value<'a>>,
     convert: impl Fn(Value<'a>) -> Option<T>,
@@ -178,7 +178,7 @@ fn collect<'v, 'a: 'v, T>(
     let mut column = Vec::with_capacity(values.size_hint().0);
     for value in values {
         let value = convert(*value);
-        column.push(value.ok_or_else(|| Fault::Broken("a row has a value of another type than its column".into()))?);
+        column.push(value.ok_or_else(|| Fault::Broken("a value's type does not match its column".into()))?);
     }
     Ok(column)
 }
@@ -204,7 +204,7 @@ mod tests {
     fn sqlite_bulk_insert_uses_or_fail_to_avoid_statement_rollback() {
         let bulk = BulkStatement::new(&[("a", ColumnType::Integer)], "INSERT INTO t SELECT a FROM rows");
         assert_eq!(bulk.sqlite[0], "WITH rows (a) AS (VALUES (?)) INSERT OR FAIL INTO t SELECT a FROM rows");
-        assert!(bulk.postgres.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL knows no such thing");
+        assert!(bulk.postgres.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL has no OR FAIL");
     }
 
     #[test]

@@ -14,8 +14,8 @@ use crate::fault::{Fault, OpenError};
 static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
 const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
 
-/// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a router that is paused or cut
-/// off, before the next leaders of its shards give up waiting for those locks.
+/// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a paused or partitioned
+/// router before the next leaders of its shards give up waiting for those locks.
 const TIMEOUTS: [(&str, &str); 3] =
     [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
 
@@ -129,7 +129,7 @@ async fn refuse_standby(connection: &mut PgConnection) -> Result<(), sqlx::Error
     }
 }
 
-/// Whether a pooler moves connections between server processes. In session mode, each connection keeps a process of its own.
+/// Whether a connection pooler moves connections between PostgreSQL backend processes. In session mode, each keeps its own backend.
 async fn share_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
     async fn backend(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
         connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)

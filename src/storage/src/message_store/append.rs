@@ -68,7 +68,7 @@ impl<'a> PendingEntries<'a> {
 
     /// Writes the whole batch.
     pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), Fault> {
-        // Only unarchived entries can be submitted again (`Change::Log`).
+        // The engine may resubmit an unarchived entry (see `Change::Log`), so only archived entries are known to be new.
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
@@ -190,7 +190,7 @@ pub(crate) async fn load_state(
 /// An entry's id and deduplication keys, as in [`MessageStoreState::recent`].
 type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
-/// Returns `None` for the single row that an empty message store yields.
+/// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store yields.
 fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, Fault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);

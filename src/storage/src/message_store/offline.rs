@@ -8,7 +8,7 @@ use vesta_xmpp::BareJid;
 use crate::database::Value;
 use crate::reader::Reader;
 
-/// The numbers of accounts that a statement can take. Unused parameters repeat the last account, so that few statements are prepared.
+/// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few statements are prepared.
 const BATCH_SIZES: [usize; 2] = [1, 64];
 
 static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| BATCH_SIZES.map(statement));

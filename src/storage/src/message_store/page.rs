@@ -12,12 +12,12 @@ use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::reader::Reader;
 
-/// The numbers of ids that a statement can take. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
+/// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
 const ID_BATCH_SIZES: [usize; 3] = [1, 8, 32];
 /// An id that matches no entry.
 const NO_ID: Value<'static> = Value::Integer(-1);
 
-/// The shape of a query. Each shape has its own statement.
+/// The combination of filters and ordering that a query uses. Each combination has its own prepared statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct QueryShape {
     view: View,

@@ -49,7 +49,7 @@ async fn queries_use_their_index_on_postgres() {
     let schema = format!("test_plans_{}", std::process::id());
     let mut connection = PgConnection::connect(&server).await.expect("the server answers");
     let run = async |connection: &mut PgConnection, sql: String| {
-        raw_sql(AssertSqlSafe(sql)).fetch_all(connection).await.expect("the statement is right")
+        raw_sql(AssertSqlSafe(sql)).fetch_all(connection).await.expect("the statement succeeds")
     };
     run(&mut connection, format!("CREATE SCHEMA {schema}")).await;
     let url = format!("{server}?options=-csearch_path%3D{schema}");

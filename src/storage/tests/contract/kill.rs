@@ -59,7 +59,7 @@ async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     }
 
     server.kill();
-    // The backend process of the writer's connection may take a moment to notice.
+    // The backend process of the writer's connection may take a moment to notice that the postmaster has died.
     let mut outcome = Ok(());
     while outcome.is_ok() {
         outcome = store.write(LEADER, &romeo, put(100)).await;

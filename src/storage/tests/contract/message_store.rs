@@ -305,7 +305,7 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(databas
     account(&store, "romeo@montague.example").await;
     assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
-    assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "whatever the host and the age");
+    assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "pruned regardless of host and age");
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(0));
     assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
@@ -337,7 +337,7 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
     }
     assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(0));
     assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, [2, 9]);
-    assert_eq!(query_entry_numbers(&store, &other, &ARCHIVED).await, [1, 2, 3, 4, 9], "another host has its own rules");
+    assert_eq!(query_entry_numbers(&store, &other, &ARCHIVED).await, [1, 2, 3, 4, 9], "other hosts are not pruned");
 
     mark_delivered(&store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
@@ -378,7 +378,7 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(data
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.as_ref()).collect();
     assert_eq!(stanzas, [&b"one"[..], b"two", b"five"]);
     let times: Vec<_> = found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect();
-    assert_eq!(times, [5, 5, 9], "the clock went back, the ids do not");
+    assert_eq!(times, [5, 5, 9], "ids increase even if the clock went backwards");
     assert_eq!(store.log_count(&romeo, &ARCHIVED).await, Ok(0));
     let state = store.log_state(LEADER, &romeo, 0).await.expect("reads");
     assert_eq!((state.waiting, state.last), (3, found[2].id));

@@ -237,7 +237,7 @@ pub async fn generations_increase_monotonically(database: &TestDatabase) {
         let (first, second) = tokio::join!(one.next_generation(), other.next_generation());
         let last = issued.last().copied().unwrap_or(0);
         for number in [first.expect("a number"), second.expect("a number")] {
-            assert!(number > last && issued.insert(number), "{number} was given before");
+            assert!(number > last && issued.insert(number), "{number} was already issued");
         }
     }
     one.close().await;

@@ -55,7 +55,7 @@ impl TestDatabase {
             TestDatabase::Sqlite(directory) => {
                 let options = SqliteConnectOptions::new().filename(directory.path().join("vesta.sqlite"));
                 let mut connection = SqliteConnection::connect_with(&options).await.expect("the file opens");
-                connection.execute(sqlx::raw_sql(sql)).await.expect("the statement is right");
+                connection.execute(sqlx::raw_sql(sql)).await.expect("the statement succeeds");
                 connection.close().await.expect("the connection closes");
             }
             TestDatabase::Postgres { server, schema } => {
@@ -76,13 +76,13 @@ impl TestDatabase {
                     SqliteConnectOptions::new().filename(directory.path().join("vesta.sqlite")).create_if_missing(true);
                 let mut connection = SqliteConnection::connect_with(&options).await.expect("the file opens");
                 let migrations = up_to(sqlx::migrate!("migrations/sqlite"));
-                migrations.run_direct(None, &mut connection, false).await.expect("the migrations are right");
+                migrations.run_direct(None, &mut connection, false).await.expect("the migrations succeed");
                 connection.close().await.expect("the connection closes");
             }
             TestDatabase::Postgres { .. } => {
                 let mut connection = PgConnection::connect(&self.url()).await.expect("the server answers");
                 let migrations = up_to(sqlx::migrate!("migrations/postgres"));
-                migrations.run_direct(None, &mut connection, false).await.expect("the migrations are right");
+                migrations.run_direct(None, &mut connection, false).await.expect("the migrations succeed");
                 connection.close().await.expect("the connection closes");
             }
         }
@@ -97,7 +97,7 @@ impl TestDatabase {
 
 async fn run(server: &str, sql: String) {
     let mut connection = PgConnection::connect(server).await.expect("VESTA_TEST_POSTGRES names a server that answers");
-    connection.execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql))).await.expect("the statement is right");
+    connection.execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql))).await.expect("the statement succeeds");
     connection.close().await.expect("the connection closes");
 }
 

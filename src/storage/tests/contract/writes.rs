@@ -119,7 +119,7 @@ pub async fn writes_for_a_removed_account_are_refused_within_their_batch(databas
     let (sender, mut outcomes) = unbounded_channel();
     for number in 1..=600 {
         let (sender, is_removed) = (sender.clone(), number % 100 != 0);
-        let done = Box::new(move |outcome| sender.send((is_removed, outcome)).expect("the test listens"));
+        let done = Box::new(move |outcome| sender.send((is_removed, outcome)).expect("receiver is open"));
         store.submit(LEADER, if is_removed { &tybalt } else { &romeo }, vec![store_message(number)], done);
     }
     drop(sender);
@@ -202,7 +202,7 @@ pub async fn submitted_writes_apply_and_complete_in_order(database: &TestDatabas
     }
     let (mut succeeded, mut failed) = (Vec::new(), 0);
     for _ in 0..300 {
-        match outcomes.recv().await.expect("one for each") {
+        match outcomes.recv().await.expect("each write has an outcome") {
             (number @ 1..=100, Ok(())) => succeeded.push(number),
             (1001..=1100, Err(StoreError::Broken(_))) => failed += 1,
             (2001..=2100, Ok(())) => {}
