@@ -13,7 +13,7 @@ use crate::{NodeId, ShardId, Term};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ClusterId(pub u64);
 
-/// A router's description of itself.
+/// A router's name, cluster membership and readiness, as it reports them to other routers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The router's configured name.
@@ -57,7 +57,7 @@ pub enum Admission {
     },
     /// The receiver does not lead `meta`, so ask the leader at this address. `None` if the leader is unknown: retry later.
     Redirect(Option<String>),
-    /// Refused, for this reason.
+    /// The router is not admitted. Contains the reason.
     Refused(String),
     /// The request's Raft node id was removed from the cluster, so the data on the router's disk is obsolete.
     Removed,
@@ -100,7 +100,7 @@ pub struct HandedOverSession {
     pub unsent: u32,
 }
 
-/// Calls another router.
+/// The client side of the cluster protocol: makes calls to other routers.
 #[async_trait]
 pub trait ClusterDialer: Send + Sync + 'static {
     /// Resolves a name (`host:port`) to the address of one router, or of all routers.
@@ -137,18 +137,18 @@ pub trait ClusterDialer: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<crate::administration::SessionRecord>, LinkError>;
 
-    /// Gives sessions to their shard's next leader.
+    /// Sends resumable sessions to their shard's new leader after a leadership transfer.
     async fn hand_over(
         &self,
         address: &str,
         _sessions: SessionHandOver,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport has no hand-over".into() })
+        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport does not support session hand-over".into() })
     }
 
-    /// Asks another router for its part of an administrative command.
+    /// Asks another router to run its local part of a cluster-wide admin command. Request and response are JSON.
     async fn call_peer(&self, address: &str, _request: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
-        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport has no calls".into() })
+        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport does not support admin calls".into() })
     }
 }
 
@@ -170,7 +170,7 @@ pub trait ClusterAcceptor: Send + Sync + 'static {
     /// The sessions in the shards that this node leads.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<crate::administration::SessionRecord>;
 
-    /// Takes sessions from their shard's previous leader, if this node leads it.
+    /// Accepts resumable sessions from a shard's previous leader, if this node now leads the shard.
     async fn hand_over(&self, _sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
         Err(AdministrationError::NoLeader)
     }

@@ -53,7 +53,7 @@ impl DedupKeys {
         self.record_origin(origin);
     }
 
-    /// Records a message of which only the [origin](DedupKey::origin) is known.
+    /// Records a message as received by its [origin id](DedupKey::origin) alone.
     pub fn record_origin(&mut self, origin: u64) {
         if origin == 0 || self.origins.contains(&origin) {
             return;
@@ -99,7 +99,7 @@ impl FromIterator<DedupKey> for DedupKeys {
 
 impl SenderWindow {
     fn record(&mut self, sequence: u64) {
-        // The skipped sequence numbers went to other recipients. Their bits still describe older stanzas.
+        // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe older stanzas.
         (self.newest..sequence).take(WINDOW_SIZE as usize).for_each(|before| self.clear(before + 1));
         self.newest = self.newest.max(sequence);
         if self.is_in_window(sequence) {
@@ -140,7 +140,7 @@ mod tests {
     }
 
     proptest! {
-        /// A false positive would lose a message.
+        /// The match must be exact, because a false positive would drop a message as a duplicate.
         #[test]
         fn deduplication_matches_exactly_the_keys_seen_within_the_window(received in vec(1..4 * WINDOW_SIZE, 1..60)) {
             let keys_of = |some: &[u64]| some.iter().map(|sequence| key_from(7, *sequence)).collect::<DedupKeys>();

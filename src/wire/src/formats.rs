@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const REMEDY: &str = "if that is meant, run the test with VESTA_UPDATE=1 and look at what it changes";
+const REMEDY: &str = "if the change is intended, run the test with VESTA_UPDATE=1 and review the diff";
 
 /// Decodes every version's records under `name` and compares them with their recorded meaning. `written` is this version's encoding.
 /// `read` describes each record in one line.
@@ -31,10 +31,10 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
             continue;
         }
         for (now, before) in now.iter().zip(&meanings) {
-            assert_eq!(now, before, "{} means something else to this version: {REMEDY}", file.display());
+            assert_eq!(now, before, "{} decodes differently in this version: {REMEDY}", file.display());
         }
         assert_eq!(now.len(), meanings.len(), "{}", file.display());
-        assert!(file != current || bytes == written, "{} is not what this version writes: {REMEDY}", file.display());
+        assert!(file != current || bytes == written, "{} differs from this version's encoding: {REMEDY}", file.display());
     }
 }
 

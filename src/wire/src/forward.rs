@@ -37,7 +37,7 @@ pub enum ToOwner {
         /// [`crate::attach::VERSION`] of the sender.
         version: u32,
     },
-    /// A stanza for an account (or room, or node) of the shard.
+    /// A stanza for an account or entity, such as a room, in the shard.
     Stanza {
         /// The request number, which increases within the link.
         number: u64,
@@ -45,7 +45,7 @@ pub enum ToOwner {
         shard: ShardId,
         /// The ingress id. `None` for stanzas that the server generated.
         ingress: Option<IngressId>,
-        /// Marks the shard's first frame after a refusal. All refused stanzas follow in order.
+        /// Whether this is the first frame for the shard after the receiver refused one. All refused stanzas are then resent in order.
         is_restart: bool,
         /// The stanza.
         stanza: Arc<Envelope>,

@@ -6,7 +6,7 @@
 //! newer ones: see [`ReceivedMessages`].
 //!
 //! Frames from a room's old leader may still arrive after those of the new one, because they were delayed or the old leader was
-//! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_late`]).
+//! partitioned. They are not flagged as retransmissions ([`HighWaterMarks::is_stale`]).
 
 use std::collections::VecDeque;
 
@@ -95,7 +95,7 @@ impl ReceivedMessages {
         offline_ids.push_back(id);
     }
 
-    /// Records an entry as received. The id 0 means no entry.
+    /// Records a stored message as received, by its id. The id 0, which means that a message is not stored, is ignored.
     pub fn record_id(&mut self, id: u64) {
         if id <= self.up_to() {
             return;
@@ -113,7 +113,7 @@ impl ReceivedMessages {
         }
     }
 
-    /// Whether an entry counts as received.
+    /// Whether the stored message with this id counts as received.
     pub fn contains(&self, id: u64) -> bool {
         id <= self.up_to() || self.contains_explicitly(id)
     }
@@ -147,7 +147,7 @@ impl ReceivedMessages {
         *self = joined.with_unstored(others.unstored().clone()).with_unstored(self.unstored().clone());
     }
 
-    /// Returns only the message store entries, excluding the ids in `excluded`.
+    /// Returns a copy without the ids in `excluded`, and without the keys of messages that are not stored.
     pub fn without(&self, excluded: &[u64]) -> Self {
         let least = excluded.iter().min().map_or(u64::MAX, |least| least - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
@@ -164,12 +164,12 @@ const ROOMS_MAX: usize = 256;
 pub struct BroadcastEntry {
     /// A hash of the sending entity's address.
     pub source: u64,
-    /// The entry's id.
+    /// The message's id in the source's message store.
     pub stored_id: u64,
 }
 
 impl BroadcastEntry {
-    /// Returns the entry of a stanza, if it is a stored groupchat message.
+    /// Returns a stanza's room and stored id, or `None` if it is not a stored groupchat message.
     pub fn of(stanza: &Envelope) -> Option<Self> {
         if stanza.stored_id() == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
@@ -184,9 +184,9 @@ impl BroadcastEntry {
 pub struct HighWaterMarks(pub Vec<BroadcastEntry>);
 
 impl HighWaterMarks {
-    /// Records `stanza`, whose entry is `entry`. A joining occupant is told the room's current position ([`Flags::COPY`]), which replaces
-    /// the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may be a retransmission, the mark is
-    /// kept, because more messages may have arrived since.
+    /// Records `stanza`, identified by `entry`, as received. On a join, the room sends its newest message id in a stanza flagged
+    /// [`Flags::COPY`]. That id replaces the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may
+    /// be a retransmission, the mark is kept, because more messages may have arrived since.
     pub fn record_stanza(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
         if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
             self.0.retain(|it| it.source != entry.source);
@@ -215,7 +215,7 @@ impl HighWaterMarks {
     }
 
     /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
-    /// has already sent it. False for a room without a high-water mark, and for the position that a joining occupant is told.
+    /// has already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
     pub fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         let known = self.0.iter().rev().find(|it| it.source == entry.source);
         !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)

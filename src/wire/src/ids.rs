@@ -1,4 +1,4 @@
-//! Identifier types shared between the tiers.
+//! Identifier types shared by connection managers and routers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub struct SessionId {
     pub number: u64,
 }
 
-/// How often a session has been taken over by another stream. Only the newest epoch may write (P6).
+/// Numbers the streams that carry a session, and increases with each resumption. Only the newest epoch may write (P6).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Epoch(pub u32);
 

@@ -1,7 +1,7 @@
-//! The contracts between the tiers: frames, the links that carry them, and the gRPC code that implements those links.
+//! The protocols between connection managers and routers: frames, the links that carry them, and their gRPC transport.
 //!
-//! The tiers never depend on each other. Each side uses a [`link::Link`]. The code that composes the server decides whether that is an
-//! in-process channel or a gRPC stream with mutual TLS. Generated types stay in this crate.
+//! The connection manager and router crates never depend on each other. Each side uses a [`link::Link`], and the server decides at
+//! start-up whether that is an in-process channel or a gRPC stream with mutual TLS. Generated types stay in this crate.
 //!
 //! | module | subject |
 //! |---|---|
@@ -40,6 +40,6 @@ pub use ids::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId
 
 /// The code that the build script generates from `proto/`. Only [`convert`] and [`grpc`] use it.
 mod proto {
-    #![allow(missing_docs, clippy::all, reason = "the words are in the .proto files, the code is the generator's")]
+    #![allow(missing_docs, clippy::all, reason = "generated code, documented in the .proto files")]
     tonic::include_proto!("vesta.v1");
 }

@@ -29,7 +29,7 @@ pub type ForwardLink = Link<ToOwner, FromOwner>;
 /// The receiving router's end of a forwarding link.
 pub type OwnerLink = Link<FromOwner, ToOwner>;
 
-/// How full one direction of a link, or any other channel, is.
+/// The fill level of a bounded channel, such as one direction of a link.
 pub fn fill_level<T>(sender: &mpsc::Sender<T>) -> QueueLevel {
     QueueLevel::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
 }

@@ -1,4 +1,5 @@
-//! Streams to other servers and to components. A connection manager holds the stream, and polls the leader of its outbound queue.
+//! The frames for streams to other servers and to components. A connection manager holds each stream, and polls the router that leads
+//! the stream's outbound queue.
 //!
 //! A component's queue has the component's domain as its address. A remote server has one queue per local domain, `LOCAL@REMOTE`,
 //! because a stream is authenticated for one pair of domains.
@@ -26,14 +27,14 @@ pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     }
 }
 
-/// A connection manager's request to the leader of a queue.
+/// A connection manager's request to the router that leads a peer's outbound queue.
 #[derive(Clone, Debug)]
 pub enum PeerCall {
     /// Acknowledges batches, and waits for the next one.
     Poll(Poll),
     /// An attempt to connect has failed.
     Failed {
-        /// The steps of the attempt, one per line.
+        /// A diagnostic log of the connection attempt, one step per line.
         steps: Arc<str>,
         /// Whether another attempt would fail in the same way.
         is_permanent: bool,
@@ -49,7 +50,7 @@ pub enum PeerCall {
     Key(String),
 }
 
-/// The state of a stream that serves a queue.
+/// A connection manager's poll of a peer's outbound queue, with the state of the stream that delivers the queue's stanzas.
 #[derive(Clone, Debug, Default)]
 pub struct Poll {
     /// Identifies the stream.
@@ -62,7 +63,7 @@ pub struct Poll {
     pub acknowledged: u64,
     /// How the peer was authenticated.
     pub authentication: Arc<str>,
-    /// The steps that established the stream, one per line.
+    /// A diagnostic log of how the stream was established, one step per line.
     pub steps: Arc<str>,
     /// Whether the stream has ended.
     pub is_closed: bool,
@@ -79,11 +80,11 @@ pub struct PeerReply {
     pub batch: u64,
     /// Stanzas for the peer, in order.
     pub stanzas: Vec<QueuedStanza>,
-    /// The requested key. Empty if the router has none for this peer.
+    /// The dialback key or component handshake that [`PeerCall::Key`] requested. Empty if the router has none for this peer.
     pub key: String,
 }
 
-/// A stanza for a peer.
+/// A stanza from the outbound queue of a remote server or component.
 #[derive(Clone, Debug)]
 pub struct QueuedStanza {
     /// Identifies a message across retransmissions.

@@ -1,4 +1,4 @@
-//! The messages between the members of a Raft group. They are Vesta's own types, so that neither the contract nor the log on disk depends
+//! The messages between the members of a Raft group. They are Vesta's own types, so that neither the protocol nor the log on disk depends
 //! on the Raft library.
 
 use async_trait::async_trait;
@@ -37,7 +37,7 @@ pub struct Vote {
     pub term: u64,
     /// The node voted for.
     pub node: NodeId,
-    /// Whether a majority has granted it.
+    /// Whether a quorum has granted the vote.
     pub committed: bool,
 }
 
@@ -64,7 +64,7 @@ pub struct Membership {
 pub enum Payload {
     /// The empty entry that a new leader writes.
     Blank,
-    /// A command to the group's state, in that state's own encoding.
+    /// A serialized command for the group's state machine.
     Command(Bytes),
     /// A new membership.
     Membership(Membership),
@@ -128,11 +128,11 @@ pub(crate) struct AppendOutcome {
 pub struct VoteRequest {
     /// The destination replica.
     pub receiver: Receiver,
-    /// The vote asked for.
+    /// The term and candidate that the receiver is asked to vote for.
     pub vote: Vote,
     /// The candidate's last entry.
     pub last: Option<LogId>,
-    /// Whether this only asks what the answer would be (Pre-Vote).
+    /// Whether this is a Pre-Vote request, which does not change the receiver's vote.
     pub pre_vote: bool,
     /// Whether the receiver must ignore the current leader's lease, because that leader is transferring leadership.
     pub leader_transfer: bool,
@@ -164,7 +164,7 @@ pub struct SnapshotRequest {
     pub membership: Membership,
     /// The snapshot's name.
     pub id: String,
-    /// The state, in its own encoding.
+    /// The group's serialized state machine.
     pub state: Bytes,
 }
 
@@ -206,7 +206,7 @@ pub enum RaftCallError {
     Refused(#[from] RaftRefusal),
 }
 
-/// Calls other members. One connection per pair of nodes serves all groups.
+/// Sends Raft RPCs to other routers. One connection per pair of nodes serves all groups.
 #[async_trait]
 pub trait RaftDialer: Send + Sync + 'static {
     /// AppendEntries.
@@ -225,7 +225,7 @@ pub trait RaftDialer: Send + Sync + 'static {
     }
 }
 
-/// Serves the calls of other members.
+/// Handles Raft RPCs from other routers.
 #[async_trait]
 pub trait RaftAcceptor: Send + Sync + 'static {
     /// AppendEntries.

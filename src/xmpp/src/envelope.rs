@@ -1,6 +1,6 @@
 //! A stanza in transit (RFC 6120 §8), with its routing attributes as fields and its content as bytes.
 //!
-//! The stanza's start tag is parsed once, at the edge, and serialized from the fields on the way out. `from` can therefore be stamped, and
+//! The stanza's start tag is parsed once, on receipt, and serialized from the fields on the way out. `from` can therefore be stamped, and
 //! `to` written for each recipient, without touching the content. [`Envelope::content`] is everything between the start tag and the end
 //! tag, as the sender wrote it, already scanned ([`crate::scan`]).
 
@@ -207,8 +207,8 @@ impl Flags {
     /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so duplicate or late delivery
     /// is preferred to partial delivery. Set by servers, never by the scanner.
     pub const JOIN_RESPONSE: Flags = Flags(1 << 20);
-    /// A partitioned leader held the message, and newer messages from its sender may have arrived since. It is too late to deliver it. Set
-    /// by servers, never by the scanner.
+    /// The message was delayed at a partitioned leader, and newer messages from its sender may have arrived since, so it is too late to
+    /// deliver it. Set by servers, never by the scanner.
     pub const REORDERED: Flags = Flags(1 << 21);
     /// Part of a burst that the client cannot be expected to read at once, such as a large group's presence. Set by servers.
     pub const BULK: Flags = Flags(1 << 22);
@@ -290,9 +290,9 @@ impl DedupKey {
 /// A stanza in transit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// Kind and type.
+    /// The stanza's kind (message, presence or IQ) and its `type` attribute.
     pub kind: StanzaType,
-    /// The sender. Always present inside a server, because the edge stamps it (RFC 6120 §8.1.2.1).
+    /// The sender. Always present inside a server, because it is set when the stanza is received (RFC 6120 §8.1.2.1).
     pub from: Option<Jid>,
     /// The recipient; `None` addresses the sender's own account (RFC 6120 §10.3).
     pub to: Option<Jid>,
@@ -555,7 +555,7 @@ impl Envelope {
             + escaped_size(self.lang.as_deref())
     }
 
-    /// The number of bytes that the stanza counts for in queues.
+    /// The stanza's approximate size in bytes, including addresses and overhead, as counted against queue limits.
     pub fn weight(&self) -> usize {
         let address = |jid: &Option<Jid>| jid.as_ref().map_or(0, |jid| jid.as_str().len());
         let payload = self.payload.as_ref().map_or(0, |name| name.namespace.len() + name.name.len());

@@ -71,7 +71,7 @@ struct Fields<'a> {
 }
 
 impl WireEnvelope {
-    /// Whether the stanza has no `to`. Its frame then lists the recipients.
+    /// Whether this is a fan-out stanza: it has no `to`, and its frame lists the recipients.
     pub(crate) fn is_fan_out(&self) -> bool {
         self.envelope.to.is_none()
     }

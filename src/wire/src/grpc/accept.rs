@@ -67,7 +67,7 @@ async fn authenticate(
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await.map_err(io::Error::other)??;
             let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-            let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was shown"))?;
+            let certificate = certificate.ok_or_else(|| io::Error::other("no certificate was presented"))?;
             let node = NodeIdentity::from_certificate(certificate).map_err(io::Error::other)?;
             Connection::new(stream, Peer::Node(node), permit)
         }

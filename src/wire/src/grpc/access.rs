@@ -24,7 +24,7 @@ pub(super) fn require_role(roles: &'static [Role]) -> impl Fn(Request<()>) -> Re
             tracing::warn!(peer = %node, "refused a call that the peer's role does not permit; check the role in its certificate");
             Err(Status::permission_denied(format!("a node of the role {} may not call this service", node.role)))
         }
-        None => Err(Status::unauthenticated("the caller is not known")),
+        None => Err(Status::unauthenticated("the caller is not authenticated")),
     }
 }
 

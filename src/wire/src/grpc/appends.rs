@@ -77,7 +77,8 @@ async fn send_requests(mut link: Link<NumberedAppend, AppendOutcome>, mut queue:
     let mut number = 0;
     loop {
         tokio::select! {
-            // This task is the only sender, so free capacity stays free. If there is none, the next outcome wakes the loop to check again.
+            // This task is the link's only sender, so `try_send` finds the capacity checked here. If the link is full, the next outcome
+            // wakes the loop to check again.
             Some(QueuedAppend { request, reply }) = queue.recv(), if link.sender.capacity() > 0 => {
                 number += 1;
                 in_flight.insert(number, reply);

@@ -15,9 +15,9 @@ pub(super) const BATCH_FRAMES_MAX: usize = 256;
 /// A batch is sent once it reaches this many bytes, which it exceeds by at most one frame.
 pub(super) const BATCH_BYTES: usize = 256 * 1024;
 
-/// A generated message of frames and credits.
+/// A generated protobuf message that carries a batch of frames and flow-control credits.
 pub(super) trait Batch: Send + 'static {
-    /// The generated type of a frame.
+    /// The generated protobuf type of the batch's frames.
     type Frame: Message;
 
     /// Builds a batch from frames and credits.
@@ -70,7 +70,7 @@ batches! {
     AppendOutcomeBatch of AppendOutcome,
 }
 
-/// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES`].
+/// Takes frames from the front of `outbox` until their size reaches [`BATCH_BYTES_TARGET`].
 pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32) -> B {
     let mut frames = Vec::with_capacity(outbox.len());
     let mut bytes = 0;

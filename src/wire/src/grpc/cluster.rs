@@ -36,7 +36,7 @@ impl Cluster for ClusterService {
         let request = AdmitRequest::from(request.into_inner());
         // A node may only use the name in its certificate.
         let admission = match peer.filter(|peer| *peer != request.name) {
-            Some(peer) => Admission::Refused(format!("it calls itself {:?}, its certificate {peer:?}", request.name)),
+            Some(peer) => Admission::Refused(format!("it identifies as {:?}, but its certificate names {peer:?}", request.name)),
             None => self.acceptor.admit(request).await,
         };
         Ok(Response::new(admission.into()))
@@ -82,7 +82,7 @@ impl ClusterDialer for GrpcDialer {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
         let unknown = |reason: String| LinkError::Unreachable { address: name.to_owned(), reason };
         let resolved = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await;
-        let resolved = resolved.map_err(|_| unknown("the name is not resolved in time".into()))?;
+        let resolved = resolved.map_err(|_| unknown("the DNS lookup timed out".into()))?;
         Ok(resolved.map_err(|error| unknown(error.to_string()))?.map(|address| address.to_string()).collect())
     }
 

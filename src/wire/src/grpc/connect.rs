@@ -133,7 +133,7 @@ async fn tls_handshake(
         .await
         .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-    let certificate = certificate.ok_or_else(|| ConnectError::Refused("it showed no certificate".to_owned()))?;
+    let certificate = certificate.ok_or_else(|| ConnectError::Refused("it presented no certificate".to_owned()))?;
     let peer = NodeIdentity::from_certificate(certificate).map_err(|error| ConnectError::Refused(error.to_string()))?;
     if peer.role != Role::SessionRouter || name.is_some_and(|name| !peer.allows_name(name)) {
         return Err(ConnectError::Refused(format!("it is {peer}, not the router {}", name.unwrap_or_default())));

@@ -113,7 +113,7 @@ impl GrpcDialer {
                 Ok(()) => tracing::debug!(router = %name, "link closed"),
                 Err(error) => tracing::warn!(router = %name, %error, "link to a node failed; it will be reopened"),
             }
-            // The connection lives as long as its link.
+            // Keep the HTTP/2 connection open until the link has ended.
             drop(channel);
         });
         Ok(near)

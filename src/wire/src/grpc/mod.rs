@@ -1,4 +1,4 @@
-//! Implements the contracts over gRPC: the client side, the server side, and the limits of both.
+//! Implements the protocols between nodes over gRPC: the client side, the server side, and the limits of both.
 //!
 //! | file | subject |
 //! |---|---|
@@ -46,24 +46,24 @@ pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// How many connections one listener holds at a time, handshakes included. Further ones wait in the kernel's backlog.
 pub const CONNECTIONS_MAX: usize = 4096;
 
-/// HTTP/2: bytes in flight per stream.
+/// The HTTP/2 flow-control window of each stream.
 const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
-/// HTTP/2: bytes in flight per connection.
+/// The HTTP/2 flow-control window of each connection.
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// HTTP/2: the largest DATA frame that this side accepts. Each frame costs its sender a system call, and a full batch would take sixteen
 /// frames of the default size.
 const FRAME_BYTES: u32 = 64 * 1024;
-/// HTTP/2: concurrent calls and links per connection. All Raft groups of a pair of routers share one connection.
+/// The maximum number of concurrent calls and links per HTTP/2 connection. All Raft groups of a pair of routers share one connection.
 const STREAMS_MAX: u32 = 1024;
-/// HTTP/2: bytes of one request's headers.
+/// The maximum size of one HTTP/2 request's headers.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
-/// HTTP/2: streams that a peer may reset before they were served; more is an attack (CVE-2023-44487).
+/// How many HTTP/2 streams a peer may reset before they are served. This limits the Rapid Reset attack (CVE-2023-44487).
 const PENDING_RESETS_MAX: usize = 64;
 /// A ping is sent after this long without incoming data.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// The peer is considered dead if it does not answer a ping within this time.
 const PING_TIMEOUT: Duration = Duration::from_millis(2500);
-/// Bytes read from a TLS connection at once. The TLS layer alone would read 4 KiB.
+/// The size of the read buffer beneath each TLS connection. Without it, the TLS layer would read 4 KiB at a time.
 const READ_BYTES: usize = 64 * 1024;
 /// Timeout for connecting, covering both TCP and TLS.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);

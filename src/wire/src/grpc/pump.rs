@@ -1,4 +1,5 @@
-//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task.
+//! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task. A link's *owner* is the
+//! local code that sends and receives its frames.
 //!
 //! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
 //! owner. Slots are reserved in steps of [`CREDIT_STEP`], and each step is granted to the peer once its slots are free. An owner that does
@@ -53,8 +54,8 @@ pub(super) enum LinkBroken {
     NoCredit,
 }
 
-/// Runs until the link ends. `far` is the transport's end of the link, which yields the frames that the owner sends. `wire` takes the
-/// outgoing batches, and `incoming` yields the received ones.
+/// Moves frames in both directions until the link ends. `transport_end` is the link's end that yields the frames that the owner sends.
+/// `outgoing` takes the batches to send, and `incoming` yields the received ones.
 ///
 /// # Errors
 /// The link ended without either owner closing it.
@@ -178,7 +179,7 @@ impl<B: Batch> Outbox<B> {
         !self.is_due && !self.frames.is_empty()
     }
 
-    /// Takes one batch. Frames that do not fit are due next.
+    /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
     fn take(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits);
         self.is_due = !self.frames.is_empty();

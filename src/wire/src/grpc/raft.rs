@@ -28,7 +28,7 @@ use crate::raft::{
     SnapshotRequest, TransferRequest, Vote, VoteReply, VoteRequest,
 };
 
-/// Bytes of a snapshot's state in one message.
+/// The maximum number of snapshot bytes in one gRPC message.
 const SNAPSHOT_CHUNK_BYTES: usize = 1024 * 1024;
 
 /// Passes incoming Raft calls to the router.

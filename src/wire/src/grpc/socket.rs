@@ -28,7 +28,7 @@ pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
         if !metadata.file_type().is_socket() {
             return Err(io::Error::new(
                 io::ErrorKind::AlreadyExists,
-                "there is a file of that name, and it is no socket",
+                "the path exists and is not a socket",
             ));
         }
         if BlockingStream::connect(path).is_ok() {

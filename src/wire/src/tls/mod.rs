@@ -103,9 +103,9 @@ pub(crate) struct NodeKeys {
 /// When a node's certificates expire, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Expiry {
-    /// The node's own certificate.
+    /// When the node's own certificate expires.
     pub node: Option<i64>,
-    /// The trusted CA that expires last.
+    /// The latest expiry among the trusted CA certificates.
     pub ca: Option<i64>,
 }
 
@@ -113,7 +113,7 @@ pub struct Expiry {
 type FileStamp = (SystemTime, u64);
 
 impl NodeTls {
-    /// Reads the files.
+    /// Loads the node's CA, certificate and key files.
     ///
     /// # Errors
     /// The error names the file to correct.
@@ -177,7 +177,7 @@ impl NodeKeys {
     }
 }
 
-/// The name that the dialing side asks for.
+/// [`SERVER_NAME`] as the TLS server name that the connecting node requests.
 pub(crate) fn server_name() -> ServerName<'static> {
     ServerName::try_from(SERVER_NAME).expect("the constant is a DNS name")
 }

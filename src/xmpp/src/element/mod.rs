@@ -19,10 +19,10 @@ use self::namespace::Namespace;
 /// Why bytes could not be parsed into a tree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ElementError {
-    /// Not well-formed, or more than one root.
+    /// The XML is not well-formed, or has more than one root element.
     #[error("the XML cannot be read: {0}")]
     Malformed(String),
-    /// Deeper than [`DEPTH_MAX`].
+    /// The XML is nested deeper than [`DEPTH_MAX`].
     #[error("the XML is nested too deep")]
     TooDeep,
 }
@@ -193,7 +193,7 @@ impl Element {
         Self { namespace: namespace.into(), ..self }
     }
 
-    /// Removes the child elements for which `keeps` is false.
+    /// Removes the child elements for which `predicate` is false.
     pub fn retain_children(&mut self, mut keeps: impl FnMut(&Element) -> bool) {
         self.children.retain(|node| match node {
             Node::Element(child) => keeps(child),

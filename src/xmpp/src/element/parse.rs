@@ -30,7 +30,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(ElementError::TooDeep),
             Event::Start(start) => open.push(scope.enter(&start, open.len())?),
             Event::End(_) => {
-                let element = open.pop().ok_or_else(|| ElementError::Malformed("an end without start".into()))?;
+                let element = open.pop().ok_or_else(|| ElementError::Malformed("an end tag without a start tag".into()))?;
                 scope.leave(open.len());
                 match open.last_mut() {
                     Some(parent) => parent.children.push(Node::Element(element)),
@@ -40,7 +40,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
             Event::Text(text) => add_text(&mut open, &text.xml10_content())?,
             Event::CData(text) => add_text(&mut open, &text.xml10_content())?,
             Event::GeneralRef(reference) => add_text(&mut open, &resolve(&reference)?)?,
-            Event::Eof => return root.ok_or_else(|| ElementError::Malformed("no end".into())),
+            Event::Eof => return root.ok_or_else(|| ElementError::Malformed("no complete root element".into())),
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_) => {
                 return Err(ElementError::Malformed("a declaration, comment or instruction".into()));
             }

@@ -28,7 +28,7 @@ fn element_round_trips_through_xml() {
     for outer in ["", ns::CLIENT] {
         let written = element.to_bytes(outer);
         let around = format!("<outer xmlns='{outer}'>{}</outer>", String::from_utf8_lossy(&written));
-        let read = Element::parse(around.as_bytes()).expect("what we write is XML");
+        let read = Element::parse(around.as_bytes()).expect("the serialized element is well-formed");
         assert_eq!(read.nodes(), [Node::Element(element.clone())]);
     }
 }

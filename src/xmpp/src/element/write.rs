@@ -95,10 +95,10 @@ impl<'a> Prefixes<'a> {
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
     start: usize,
-    /// The bytes of declarations that the input did not have.
+    /// The total size of the namespace declarations written so far that the parsed input did not have.
     repeated_bytes: usize,
     prefixes: Option<&'a Prefixes<'a>>,
-    /// The number of the next element.
+    /// The index of the next element, in document order.
     position: usize,
 }
 
@@ -163,7 +163,7 @@ impl Writer<'_> {
     fn declare(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
         let before = self.out.len();
         write_attribute(name, namespace, self.out);
-        // The root's own namespace is declared once in either form.
+        // The root's own namespace does not count as repeated: it is declared once, with or without prefixes.
         if namespace.is_inherited() && self.prefixes.is_none() && (self.position > 0 || name != "xmlns") {
             self.repeated_bytes += self.out.len() - before;
         }

@@ -46,11 +46,11 @@ pub enum JidError {
 /// Names a part of a JID in error messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Before the `@`: UsernameCaseMapped (RFC 7622 §3.3).
+    /// The localpart, before the `@`. It is prepared with UsernameCaseMapped (RFC 7622 §3.3).
     Local,
-    /// The only required part (RFC 7622 §3.2).
+    /// The domainpart, which is the only required part (RFC 7622 §3.2).
     Domain,
-    /// After the first `/`: OpaqueString (RFC 7622 §3.4).
+    /// The resourcepart, after the first `/`. It is prepared with OpaqueString (RFC 7622 §3.4).
     Resource,
 }
 

@@ -105,7 +105,7 @@ impl RaftAcceptor for LinkLossReporter {
     }
 
     async fn link_lost(&self, leader: NodeId) {
-        self.0.send(leader).expect("the test waits for it");
+        self.0.send(leader).expect("the receiver is open");
     }
 }
 
@@ -310,19 +310,19 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
     for (group, refusal) in [(2, stopped), (3, RaftRefusal::NoReplica(GroupId(3)))] {
         match dialer.append(&router.info, append(group, vec![])).await {
             Err(RaftCallError::Refused(reason)) => assert_eq!(reason, refusal),
-            other => panic!("a refusal, not {other:?}"),
+            other => panic!("expected a refusal, got {other:?}"),
         }
     }
     let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
     match dialer.append(&router.info, misaddressed).await {
         Err(RaftCallError::Refused(RaftRefusal::OtherNode(reason))) => assert_eq!(reason, "this is node 1"),
-        other => panic!("a refusal, not {other:?}"),
+        other => panic!("expected a refusal, got {other:?}"),
     }
     router.stop.cancel();
     router.tasks.wait().await;
     match dialer.append(&router.info, append(1, vec![])).await {
         Err(RaftCallError::Link(LinkError::Unreachable { .. })) => {}
-        other => panic!("a broken link, not {other:?}"),
+        other => panic!("expected a broken link, got {other:?}"),
     }
 }
 
@@ -333,7 +333,7 @@ async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
     let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
     let heartbeats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), misaddressed];
     let mut outcomes = join_all(heartbeats.map(|beat| dialer.append(&router.info, beat))).await.into_iter();
-    let mut next = || outcomes.next().expect("one for each");
+    let mut next = || outcomes.next().expect("each append has an outcome");
     assert!(matches!(next(), Ok(AppendReply::HigherVote(reply)) if reply == vote()));
     assert!(matches!(next(), Err(RaftCallError::Refused(RaftRefusal::Stopped(_)))));
     assert!(matches!(next(), Err(RaftCallError::Refused(RaftRefusal::NoReplica(GroupId(3))))));

@@ -32,7 +32,7 @@ fn inbound(sequence: u64, bytes: usize) -> ToRouter {
 fn sequence(frame: &ToRouter) -> u64 {
     match frame {
         ToRouter::Inbound { sequence, .. } => sequence.0,
-        other => panic!("an inbound frame, not {other:?}"),
+        other => panic!("expected an inbound frame, got {other:?}"),
     }
 }
 
@@ -175,7 +175,7 @@ async fn freezable_proxy(address: String) -> (RouterInfo, tokio_util::sync::Canc
         let (mut near, _) = listener.accept().await.expect("a connection");
         let mut far = TcpStream::connect(address).await.expect("the router");
         token.run_until_cancelled(tokio::io::copy_bidirectional(&mut near, &mut far)).await;
-        // Held open for as long as the test runs.
+        // Keep both connections open until the test ends.
         std::future::pending::<()>().await;
     });
     (info, frozen)

@@ -23,7 +23,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub(super) fn new() -> Self {
-        Self { directory: TempDir::new().expect("a directory"), ca: create_ca(test_validity()).expect("an authority") }
+        Self { directory: TempDir::new().expect("a directory"), ca: create_ca(test_validity()).expect("a CA") }
     }
 
     /// The mutual TLS credentials of a node of this cluster.

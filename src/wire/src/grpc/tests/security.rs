@@ -75,7 +75,7 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
         [(Role::SessionRouter, "sr-2"), (Role::ConnectionManager, "sr-1"), (Role::Administrator, "sr-1")]
     {
         let mut router = TestRouter::start("sr-1", cluster.node_security(role, name), Services::default()).await;
-        let error = managers.attach(&router.info).await.expect_err("somebody else");
+        let error = managers.attach(&router.info).await.expect_err("the certificate has the wrong role or name");
         assert!(matches!(error, LinkError::Refused { .. }), "{error}");
         assert!(router.attached.try_recv().is_err());
     }
@@ -117,7 +117,7 @@ async fn unreachable_address_is_not_reported_as_a_refusal() {
     let unreachable = RouterInfo { node: NodeId(1), name: "sr-1".into(), address: "127.0.0.1:1".into() };
     for address in ["127.0.0.1:1", "no port", ""] {
         let unreachable = RouterInfo { address: address.into(), ..unreachable.clone() };
-        let error = dialer(Security::PlainText).attach(&unreachable).await.expect_err("nobody there");
+        let error = dialer(Security::PlainText).attach(&unreachable).await.expect_err("nothing listens at the address");
         assert!(matches!(error, LinkError::Unreachable { .. }), "{error}");
     }
 }
@@ -130,7 +130,7 @@ fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
     let renewed = NodeIdentity { role: Role::SessionRouter, name: Some("a-longer-name".to_owned()) };
     let pem = issue(&cluster.ca, &renewed, test_validity()).expect("a certificate");
     write(&files.certificate, &pem.certificate);
-    assert_eq!(tls.keys().identity.name.as_deref(), Some("sr-1"), "the certificate does not go with the key yet");
+    assert_eq!(tls.keys().identity.name.as_deref(), Some("sr-1"), "the certificate does not match the key yet");
     write(&files.key, &format!("{}\n", pem.key));
     assert_eq!(tls.keys().identity, renewed);
     write(&files.certificate, "nonsense");

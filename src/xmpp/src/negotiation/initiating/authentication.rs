@@ -55,7 +55,7 @@ enum Kind {
     /// A FAST login, with the proof that the server must send.
     Token(Secret),
     Bearer,
-    /// The server has nothing to prove, or its proof has been checked.
+    /// No server proof is expected: the mechanism has none, or it has already been verified.
     Unchecked,
 }
 
@@ -204,7 +204,7 @@ impl Initiating {
             ("continue", true) => self.begin_upgrade(&mut login, element)?,
             ("task-data", true) => self.upgrade(&login, element)?,
             ("failure", _) => return self.on_failure(&login, element, random),
-            _ => return Err(Failure::Protocol("an element of SASL that is not defined")),
+            _ => return Err(Failure::Protocol("an unknown SASL element")),
         };
         Ok((State::Exchange(login), vec![reply]))
     }
@@ -275,7 +275,7 @@ impl Initiating {
                 ));
             }
             Some(Notice::Failed(failed)) => Some(failed),
-            // A server that has ignored the request may still resume after its features.
+            // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its features arrive.
             _ => is_bound.then_some(Failed { condition: None, handled: None }),
         };
         let actions =

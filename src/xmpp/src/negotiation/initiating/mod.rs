@@ -119,7 +119,7 @@ pub enum Failure {
     #[error(transparent)]
     Challenge(ClientError),
     /// The server could not prove that it knows the account's credentials, so it is not the server that it claims to be.
-    #[error("the server could not prove that it knows the account")]
+    #[error("the server's authentication proof is missing or invalid")]
     ServerNotAuthentic,
     /// The server refused to bind a resource.
     #[error("no resource was bound: {0}")]
@@ -158,7 +158,7 @@ pub struct Initiating {
     mechanism: &'static str,
     /// A FAST login that was pipelined with the stream header, before the server's features arrived.
     early_login: Option<Box<Login>>,
-    /// The server's features, kept to choose another mechanism if `early_login` is refused.
+    /// The server's features, kept to choose another mechanism if `pipelined_login` is refused.
     unauthenticated_features: Option<Element>,
     state: State,
 }
@@ -183,7 +183,7 @@ enum State {
     Resuming { features: Element },
     /// Waits for a resource to be bound by the IQ with this id.
     Binding { id: String, features: Element },
-    /// Established or failed.
+    /// Negotiation has succeeded or failed.
     Finished,
 }
 
@@ -194,7 +194,7 @@ enum Phase {
 }
 
 impl Initiating {
-    /// A machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
+    /// Creates a state machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
         let (resumption, salted, tls, options, mechanism, early_login, unauthenticated_features) = Default::default();
         Self {
@@ -321,14 +321,14 @@ impl Initiating {
 
     fn check_header(&self, header: &StreamHeader) -> Result<(), Failure> {
         if header.content_namespace != ns::CLIENT {
-            return Err(Failure::Protocol("the stream has another content namespace"));
+            return Err(Failure::Protocol("the stream has the wrong content namespace"));
         }
         if !version_is_supported(header.version.as_deref()) {
             return Err(Failure::Protocol("the stream's version is older than 1.0"));
         }
         match header.from.as_deref().map(prepare_domain) {
             Some(Ok(domain)) if *domain != *self.config.account.domain() => {
-                Err(Failure::Protocol("the stream is another domain's"))
+                Err(Failure::Protocol("the stream is from a different domain"))
             }
             Some(Err(_)) => Err(Failure::Protocol("the stream's domain is malformed")),
             Some(Ok(_)) | None => Ok(()),
@@ -384,7 +384,7 @@ impl Initiating {
                 actions.insert(0, Action::NotResumed(failed));
                 Ok((state, actions))
             }
-            _ => Err(Failure::Protocol("the answer to a resumption is malformed")),
+            _ => Err(Failure::Protocol("the resumption response is malformed")),
         }
     }
 
@@ -403,8 +403,8 @@ impl Initiating {
 type Step = Result<(State, Vec<Action>), Failure>;
 
 fn on_bind_response(answer: &Envelope, features: Element) -> Step {
-    let malformed = |_| Failure::Protocol("the answer to the binding of a resource is malformed");
-    let iq = answer.to_element().map_err(|_| Failure::Protocol("the answer to the binding can't be read"))?;
+    let malformed = |_| Failure::Protocol("the resource binding response is malformed");
+    let iq = answer.to_element().map_err(|_| Failure::Protocol("the resource binding response is not valid XML"))?;
     match answer.kind {
         StanzaType::Iq(IqType::Result) => {
             let bind = iq.child(ns::BIND, "bind").ok_or(Failure::Protocol("no resource was bound"))?;

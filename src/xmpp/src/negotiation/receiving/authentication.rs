@@ -172,7 +172,7 @@ impl Receiving {
         }
     }
 
-    /// XEP-0178 §2: a certificate with several addresses needs an authorization identity.
+    /// Builds the login attempt for SASL EXTERNAL. A certificate with several addresses needs an authorization identity (XEP-0178 §2).
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
             (!authzid.is_empty()).then(|| named_account(host, &String::from_utf8_lossy(authzid))).transpose()?;

@@ -72,7 +72,8 @@ pub enum Action {
     StartTls,
     /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
-    /// Answer this question, then report [`Event::Answered`]. Do not pass in items meanwhile.
+    /// Look up the salt or check the credentials that the [`Question`] names, then report
+    /// [`Event::Answered`]. Do not pass in items meanwhile.
     Ask(Question),
     /// Bind a resource, then report [`Event::Bound`]. Do not pass in items meanwhile.
     Bind {
@@ -212,7 +213,7 @@ enum State {
     Binding { account: BareJid, request: Envelope },
     /// Waits for an earlier stream to be resumed.
     Resuming { account: BareJid, previous: String },
-    /// Established, failed or closed.
+    /// The stream is established, has failed or is closed.
     Finished,
 }
 
@@ -418,7 +419,7 @@ impl Receiving {
             return Err(StreamCondition::InvalidFrom.into());
         }
         if self.tls.is_none() && !self.offer.starttls && self.offer.require_tls {
-            return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("only inside TLS"));
+            return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("TLS is required"));
         }
         Ok(host)
     }
@@ -551,7 +552,7 @@ impl Receiving {
     }
 }
 
-/// The resource asked for, prepared (RFC 6120 §7.7.1).
+/// Extracts and prepares the resource that a bind request asks for (RFC 6120 §7.7.1).
 fn requested_resource(request: &Envelope) -> Result<Option<String>, StanzaError> {
     let bad_request = || StanzaError::new(Condition::BadRequest);
     let payload = request.payload_element().ok().flatten().ok_or_else(bad_request)?;

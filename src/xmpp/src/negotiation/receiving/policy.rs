@@ -121,7 +121,7 @@ impl LoginPolicy {
         rules.into_iter().find_map(|(is_broken, reason)| is_broken.then_some(reason))
     }
 
-    /// The mechanisms on a connection, the strongest first, without those of FAST. `tls` is `None` for plaintext.
+    /// The SASL mechanisms to offer on a connection, strongest first, excluding those of FAST. `tls` is `None` for plaintext.
     pub(super) fn methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<Method> {
         let allows_unbound = !self.require_channel_binding;
         let is_offered = |mechanism: &&Mechanism| match mechanism {
@@ -136,7 +136,7 @@ impl LoginPolicy {
         methods
     }
 
-    /// The mechanisms of FAST on a TLS connection.
+    /// The FAST token mechanisms to offer on a TLS connection.
     pub(super) fn token_mechanisms(&self, bindings: &ChannelBindings) -> impl Iterator<Item = HashedToken> {
         let is_usable =
             |it: &HashedToken| it.binding(bindings).is_some() && (it.0.is_some() || !self.require_channel_binding);

@@ -58,7 +58,7 @@ impl Server {
         Self { machine, scanner: scanner(), bind_error: None, established: None }
     }
 
-    /// A server inside direct TLS.
+    /// Creates a server whose connection uses direct TLS.
     fn with_direct_tls(offer: Offer, bindings: ChannelBindings) -> Self {
         let mut server = Self::new(offer);
         assert_eq!(server.handle_event(Event::TlsEstablished(bindings)), "");

@@ -110,7 +110,7 @@ impl Pair {
                 return outcome;
             }
         }
-        panic!("no end after {}", self.sent);
+        panic!("the negotiation did not finish: {}", self.sent);
     }
 
     fn establish_tls(&mut self) -> String {
@@ -176,7 +176,7 @@ fn client_aborts_when_starttls_is_stripped() {
 
 #[test]
 fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
-    // T13
+    // T13: a man in the middle hides the channel-binding mechanisms.
     let mut pair = Pair::new(offer(), config());
     pair.tamper = Box::new(|text| text.replace("-PLUS", "-OTHER"));
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
@@ -207,7 +207,7 @@ fn a_domain_that_is_not_served_fails() {
     let account = BareJid::parse("juliet@im.example.net").expect("a bare JID");
     let outcome =
         Pair::new(Offer { hosts: vec!["im.example.com".into()], ..offer() }, Config { account, ..config() }).run();
-    assert_eq!(outcome, Err(Failure::Protocol("the stream is another domain's")));
+    assert_eq!(outcome, Err(Failure::Protocol("the stream is from a different domain")));
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn non_xmpp_input_gets_a_response_header_and_stream_error() {
 
 #[test]
 fn a_restarted_stream_must_address_the_same_domain() {
-    // T22
+    // T22: the client switches to another virtual host after STARTTLS, or after SASL.
     let mut server = Server::new(offer());
     server.feed_xml(OPEN);
     server.feed_xml(STARTTLS);
@@ -194,7 +194,7 @@ fn after_authentication_from_must_be_the_account() {
 
 #[test]
 fn plaintext_authentication_is_refused_when_tls_is_required() {
-    // T7
+    // T7: no mechanism is offered or accepted before TLS.
     let mut server = Server::new(offer());
     assert!(!server.feed_xml(OPEN).contains("mechanism"));
     assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
@@ -291,7 +291,7 @@ fn only_a_bind_request_is_accepted_before_binding() {
     }
 }
 
-/// XEP-0198 §5.
+/// XEP-0198 §5: `<resume/>` takes the place of binding, and a client whose resumption fails may still bind.
 #[test]
 fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
     let resume =
