@@ -103,7 +103,7 @@ pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamEr
     if element_length(message) != Some(message.len()) {
         return Err(not_one_element());
     }
-    match name(message) {
+    match tag_name(message) {
         b"open" | b"close" => {
             let element = Element::parse(message).map_err(|_| not_one_element())?;
             match (element.namespace(), element.name()) {
@@ -177,14 +177,14 @@ pub fn tag_length(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-fn name(element: &[u8]) -> &[u8] {
+fn tag_name(element: &[u8]) -> &[u8] {
     let is_end = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b'/' | b'>');
     element[1..].split(is_end).next().unwrap_or_default()
 }
 
 /// Appends `element` with the namespace declaration that it would otherwise inherit from the stream header.
 fn write_with_namespaces(element: &[u8], out: &mut Vec<u8>) {
-    let name = name(element);
+    let name = tag_name(element);
     let (start, rest) = element.split_at(1 + name.len());
     out.extend_from_slice(start);
     if name.starts_with(b"stream:") {

@@ -193,7 +193,7 @@ impl Counters {
 
     /// The `h` to report once the client's stanzas up to the sequence number `accepted` are handled.
     pub fn handled(&self, accepted: u64) -> u32 {
-        wrap(accepted.saturating_sub(self.received_before))
+        to_wire_count(accepted.saturating_sub(self.received_before))
     }
 
     /// The last sequence number that the client has acked, or that needs no ack.
@@ -207,20 +207,20 @@ impl Counters {
     /// # Errors
     /// The count exceeds the number of stanzas sent.
     pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, HandledCountTooHigh> {
-        let known = wrap(self.acknowledged - self.sent_before);
-        let newly_acked = u64::from(handled.wrapping_sub(known));
+        let acked_count = to_wire_count(self.acknowledged - self.sent_before);
+        let newly_acked = u64::from(handled.wrapping_sub(acked_count));
         if newly_acked <= sent.saturating_sub(self.acknowledged) {
             self.acknowledged += newly_acked;
             return Ok(newly_acked > 0);
         }
-        let is_older = known.wrapping_sub(handled) <= u32::MAX / 2
-            && u64::from(known.wrapping_sub(handled)) <= self.acknowledged - self.sent_before;
-        if is_older { Ok(false) } else { Err(HandledCountTooHigh { handled, sent: wrap(sent - self.sent_before) }) }
+        let is_older = acked_count.wrapping_sub(handled) <= u32::MAX / 2
+            && u64::from(acked_count.wrapping_sub(handled)) <= self.acknowledged - self.sent_before;
+        if is_older { Ok(false) } else { Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before) }) }
     }
 }
 
 /// Reduces a count modulo 2³².
-fn wrap(count: u64) -> u32 {
+fn to_wire_count(count: u64) -> u32 {
     count as u32
 }
 
@@ -286,12 +286,12 @@ mod tests {
 
     #[test]
     fn counters_wrap_around() {
-        let far = u64::from(u32::MAX) + 2;
-        let mut counters = Counters { received_before: 0, sent_before: 0, acknowledged: far - 3 };
-        assert_eq!(counters.handled(far), 1);
-        assert_eq!(counters.acknowledge(1, far), Ok(true));
-        assert_eq!(counters.acknowledged(), far);
-        assert_eq!(counters.acknowledge(u32::MAX, far), Ok(false));
+        let wrapped_sequence = u64::from(u32::MAX) + 2;
+        let mut counters = Counters { received_before: 0, sent_before: 0, acknowledged: wrapped_sequence - 3 };
+        assert_eq!(counters.handled(wrapped_sequence), 1);
+        assert_eq!(counters.acknowledge(1, wrapped_sequence), Ok(true));
+        assert_eq!(counters.acknowledged(), wrapped_sequence);
+        assert_eq!(counters.acknowledge(u32::MAX, wrapped_sequence), Ok(false));
     }
 
     #[test]

@@ -194,9 +194,9 @@ impl Element {
     }
 
     /// Removes the child elements for which `predicate` is false.
-    pub fn retain_children(&mut self, mut keeps: impl FnMut(&Element) -> bool) {
+    pub fn retain_children(&mut self, mut predicate: impl FnMut(&Element) -> bool) {
         self.children.retain(|node| match node {
-            Node::Element(child) => keeps(child),
+            Node::Element(child) => predicate(child),
             Node::Text(_) => true,
         });
     }

@@ -39,7 +39,7 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
             }
             Event::Text(text) => add_text(&mut open, &text.xml10_content())?,
             Event::CData(text) => add_text(&mut open, &text.xml10_content())?,
-            Event::GeneralRef(reference) => add_text(&mut open, &resolve(&reference)?)?,
+            Event::GeneralRef(reference) => add_text(&mut open, &resolve_reference(&reference)?)?,
             Event::Eof => return root.ok_or_else(|| ElementError::Malformed("no complete root element".into())),
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_) => {
                 return Err(ElementError::Malformed("a declaration, comment or instruction".into()));
@@ -65,24 +65,24 @@ struct Scope {
 
 impl Scope {
     fn enter(&mut self, start: &BytesStart<'_>, depth: usize) -> Result<Element, ElementError> {
-        let mut written = SmallVec::<[_; 8]>::new();
+        let mut raw_attributes = SmallVec::<[_; 8]>::new();
         for attribute in start.attributes() {
             let attribute = attribute.map_err(malformed)?;
             let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(malformed)?;
             match attribute.key.as_namespace_binding() {
                 Some(PrefixDeclaration::Default) => self.declare("", &value, depth)?,
                 Some(PrefixDeclaration::Named(prefix)) => self.declare(prefix, &value, depth)?,
-                None => written.push((attribute.key, value)),
+                None => raw_attributes.push((attribute.key, value)),
             }
         }
-        let mut attributes = Vec::with_capacity(written.len());
-        for (key, value) in written {
-            let (prefix, name) = split(key);
-            let namespace = if prefix.is_empty() { Namespace::default() } else { self.find(prefix, depth)? };
+        let mut attributes = Vec::with_capacity(raw_attributes.len());
+        for (key, value) in raw_attributes {
+            let (prefix, name) = split_qname(key);
+            let namespace = if prefix.is_empty() { Namespace::default() } else { self.resolve_prefix(prefix, depth)? };
             attributes.push(Attribute { namespace, name: name.into(), value: value.into() });
         }
-        let (prefix, name) = split(start.name());
-        Ok(Element { namespace: self.find(prefix, depth)?, name: name.into(), attributes, children: Vec::new() })
+        let (prefix, name) = split_qname(start.name());
+        Ok(Element { namespace: self.resolve_prefix(prefix, depth)?, name: name.into(), attributes, children: Vec::new() })
     }
 
     fn leave(&mut self, depth: usize) {
@@ -104,9 +104,9 @@ impl Scope {
         Ok(())
     }
 
-    fn find(&self, prefix: &str, depth: usize) -> Result<Namespace, ElementError> {
+    fn resolve_prefix(&self, prefix: &str, depth: usize) -> Result<Namespace, ElementError> {
         match (prefix, self.bindings.iter().rfind(|binding| *binding.prefix == *prefix)) {
-            ("", Some(own)) if own.depth == depth => Ok(own.namespace.clone()),
+            ("", Some(own_binding)) if own_binding.depth == depth => Ok(own_binding.namespace.clone()),
             (_, Some(binding)) if prefix.is_empty() || !binding.namespace.is_empty() => {
                 Ok(binding.namespace.inherited())
             }
@@ -118,11 +118,11 @@ impl Scope {
 }
 
 /// The prefix, which may be empty, and the local name.
-fn split(name: QName<'_>) -> (&str, &str) {
+fn split_qname(name: QName<'_>) -> (&str, &str) {
     name.into_inner().split_once(':').unwrap_or(("", name.into_inner()))
 }
 
-fn resolve(reference: &BytesRef<'_>) -> Result<String, ElementError> {
+fn resolve_reference(reference: &BytesRef<'_>) -> Result<String, ElementError> {
     if let Some(character) = reference.resolve_char_ref().map_err(malformed)? {
         return Ok(character.into());
     }

@@ -27,8 +27,8 @@ fn element_round_trips_through_xml() {
     element.push(Element::new("", "none").with_child(Element::new(ns::CLIENT, "body")));
     for outer in ["", ns::CLIENT] {
         let written = element.to_bytes(outer);
-        let around = format!("<outer xmlns='{outer}'>{}</outer>", String::from_utf8_lossy(&written));
-        let read = Element::parse(around.as_bytes()).expect("the serialized element is well-formed");
+        let wrapped = format!("<outer xmlns='{outer}'>{}</outer>", String::from_utf8_lossy(&written));
+        let read = Element::parse(wrapped.as_bytes()).expect("the serialized element is well-formed");
         assert_eq!(read.nodes(), [Node::Element(element.clone())]);
     }
 }

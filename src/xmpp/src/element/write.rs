@@ -15,10 +15,10 @@ const REPEATED_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     let start = out.len();
-    if (Writer { out, start, repeated_bytes: 0, prefixes: None, position: 0 }).element(element, outer).is_none() {
+    if (Writer { out, start, repeated_bytes: 0, prefixes: None, position: 0 }).write_element(element, outer).is_none() {
         out.truncate(start);
         let prefixes = Prefixes::for_tree(element, outer);
-        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 }).element(element, outer);
+        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 }).write_element(element, outer);
     }
 }
 
@@ -70,9 +70,9 @@ impl<'a> Prefixes<'a> {
         let form = namespace_form(element, default, *position > 0);
         ancestors.push(*position);
         *position += 1;
-        let of_attributes =
+        let attribute_namespaces =
             element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.is(ns::XML));
-        for namespace in of_attributes.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
+        for namespace in attribute_namespaces.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
             let number = *self.numbers.entry(namespace.identity()).or_insert(self.scopes.len());
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
@@ -104,32 +104,32 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs prefixes.
-    fn element(&mut self, element: &Element, default: &str) -> Option<()> {
-        let form = namespace_form(element, default, self.prefixes.is_some() && self.position > 0);
+    fn write_element(&mut self, write_element: &Element, default: &str) -> Option<()> {
+        let form = namespace_form(write_element, default, self.prefixes.is_some() && self.position > 0);
         let prefixed = match (form, self.prefixes) {
-            (NamespaceForm::Xml, _) => Some(format!("xml:{}", element.name)),
+            (NamespaceForm::Xml, _) => Some(format!("xml:{}", write_element.name)),
             (NamespaceForm::Prefixed, Some(prefixes)) => {
-                Some(prefixes.prefixed_name(&element.namespace, &element.name))
+                Some(prefixes.prefixed_name(&write_element.namespace, &write_element.name))
             }
             _ => None,
         };
-        let name = prefixed.as_deref().unwrap_or(&element.name).as_bytes();
+        let name = prefixed.as_deref().unwrap_or(&write_element.name).as_bytes();
         self.out.push(b'<');
         self.out.extend_from_slice(name);
         if form == NamespaceForm::Declared {
-            self.declare("xmlns", &element.namespace)?;
+            self.write_declaration("xmlns", &write_element.namespace)?;
         }
-        self.attributes(element)?;
+        self.write_attributes(write_element)?;
         self.position += 1;
-        if element.children.is_empty() {
+        if write_element.children.is_empty() {
             self.out.extend_from_slice(b"/>");
             return Some(());
         }
         self.out.push(b'>');
-        let default = if form == NamespaceForm::Declared { &element.namespace } else { default };
-        for child in &element.children {
+        let default = if form == NamespaceForm::Declared { &write_element.namespace } else { default };
+        for child in &write_element.children {
             match child {
-                Node::Element(child) => self.element(child, default)?,
+                Node::Element(child) => self.write_element(child, default)?,
                 Node::Text(text) => escape_into(self.out, text),
             }
         }
@@ -139,7 +139,7 @@ impl Writer<'_> {
         Some(())
     }
 
-    fn attributes(&mut self, element: &Element) -> Option<()> {
+    fn write_attributes(&mut self, element: &Element) -> Option<()> {
         if let Some(prefixes) = self.prefixes {
             for number in prefixes.declared.get(&self.position).into_iter().flatten() {
                 write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[*number].0, self.out);
@@ -151,7 +151,7 @@ impl Writer<'_> {
                 (ns::XML, _) => Some(format!("xml:{}", attribute.name)),
                 (_, Some(prefixes)) => Some(prefixes.prefixed_name(&attribute.namespace, &attribute.name)),
                 (_, None) => {
-                    self.declare(&format!("xmlns:a{at}"), &attribute.namespace)?;
+                    self.write_declaration(&format!("xmlns:a{at}"), &attribute.namespace)?;
                     Some(format!("a{at}:{}", attribute.name))
                 }
             };
@@ -160,7 +160,7 @@ impl Writer<'_> {
         Some(())
     }
 
-    fn declare(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
+    fn write_declaration(&mut self, name: &str, namespace: &Namespace) -> Option<()> {
         let before = self.out.len();
         write_attribute(name, namespace, self.out);
         // The root's own namespace does not count as repeated: it is declared once, with or without prefixes.

@@ -54,7 +54,7 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
     }
     match prepare_ascii(text.strip_suffix('.').unwrap_or(text), DOMAIN) {
         Some(name) if name.is_empty() || are_plain_labels(&name) => check_length(name, Part::Domain),
-        _ => apply_until_stable(text, Part::Domain, unicode_labels),
+        _ => apply_until_stable(text, Part::Domain, to_unicode_labels),
     }
 }
 
@@ -65,7 +65,7 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
 pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
     match prepare_ascii(text, RESOURCE) {
         Some(prepared) => check_length(prepared, Part::Resource),
-        None => apply_until_stable(text, Part::Resource, opaque_with_emoji),
+        None => apply_until_stable(text, Part::Resource, enforce_opaque_string_keeping_emoji),
     }
 }
 
@@ -92,11 +92,11 @@ fn apply_until_stable<'t>(
         |text: &str| is_cheap_to_prepare(text).then(|| profile(text)).flatten().ok_or(JidError::Forbidden(part));
     let mut prepared = apply(text)?;
     for _ in 0..3 {
-        let again = apply(&prepared)?;
-        if again == prepared {
+        let next_round = apply(&prepared)?;
+        if next_round == prepared {
             return check_length(prepared.into(), part);
         }
-        prepared = again;
+        prepared = next_round;
     }
     Err(JidError::Forbidden(part))
 }
@@ -138,17 +138,17 @@ fn is_label(label: &str) -> bool {
 }
 
 /// Converts a domain name to its Unicode form.
-fn unicode_labels(text: &str) -> Option<String> {
+fn to_unicode_labels(text: &str) -> Option<String> {
     let (name, outcome) = Uts46::new().to_unicode(text.as_bytes(), AsciiDenyList::STD3, Hyphens::CheckFirstLast);
     outcome.ok()?;
     let name = name.strip_suffix('.').unwrap_or(&name);
-    let wire =
+    let ascii_name =
         Uts46::new().to_ascii(name.as_bytes(), AsciiDenyList::STD3, Hyphens::CheckFirstLast, DnsLength::Ignore).ok()?;
-    wire.split('.').all(is_label).then(|| name.to_owned())
+    ascii_name.split('.').all(is_label).then(|| name.to_owned())
 }
 
 /// Applies OpaqueString to the text between emoji, and copies the emoji unchanged.
-fn opaque_with_emoji(text: &str) -> Option<String> {
+fn enforce_opaque_string_keeping_emoji(text: &str) -> Option<String> {
     let mut prepared = String::with_capacity(text.len());
     let mut rest = text;
     while !rest.is_empty() {

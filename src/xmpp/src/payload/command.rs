@@ -80,8 +80,8 @@ impl Command {
             .with_optional("status", self.status.map(Status::name));
         let complete = || Element::new(ns::COMMANDS, "complete");
         let actions = || Element::new(ns::COMMANDS, "actions").with("execute", "complete").with_child(complete());
-        let wants_answer = self.status == Some(Status::Executing);
-        command.with_children(wants_answer.then(actions)).with_children(self.form.iter().map(Form::to_element))
+        let awaits_form = self.status == Some(Status::Executing);
+        command.with_children(awaits_form.then(actions)).with_children(self.form.iter().map(Form::to_element))
     }
 }
 

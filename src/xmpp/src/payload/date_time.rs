@@ -13,14 +13,14 @@ const HOUR_MS: i64 = 60 * MINUTE_MS;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 const SECOND_MS: i64 = 1000;
 /// 9999-12-31T23:59:59.999Z: the last instant with a four-digit year.
-const LAST_MS: i64 = 253_402_300_799_999;
+const MAX_UNIX_MS: i64 = 253_402_300_799_999;
 /// 0000-01-01T00:00:00Z.
-const FIRST_MS: i64 = -62_167_219_200_000;
+const MIN_UNIX_MS: i64 = -62_167_219_200_000;
 
 impl DateTime {
     /// Converts a Unix time in milliseconds.
     pub fn from_unix_ms(milliseconds: u64) -> Self {
-        Self(i64::try_from(milliseconds).unwrap_or(LAST_MS))
+        Self(i64::try_from(milliseconds).unwrap_or(MAX_UNIX_MS))
     }
 
     /// Reads `CCYY-MM-DDThh:mm:ss[.sss]TZD` and truncates it to milliseconds. Returns `None` if the text does not match the profile, or
@@ -37,7 +37,7 @@ impl DateTime {
 impl fmt::Display for DateTime {
     /// Writes the instant in UTC, with milliseconds unless they are zero. Instants are clamped to the years 0 to 9999.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let instant = self.0.clamp(FIRST_MS, LAST_MS);
+        let instant = self.0.clamp(MIN_UNIX_MS, MAX_UNIX_MS);
         let (year, month, day) = civil_from_days(instant.div_euclid(DAY_MS));
         let ms_of_day = instant.rem_euclid(DAY_MS);
         let (hour, minute) = (ms_of_day / HOUR_MS, ms_of_day / MINUTE_MS % 60);
@@ -144,8 +144,8 @@ mod tests {
             (1_031_699_305_000, "2002-09-10T23:08:25Z"),
             (1_767_225_599_999, "2025-12-31T23:59:59.999Z"),
             (-1_000, "1969-12-31T23:59:59Z"),
-            (LAST_MS, "9999-12-31T23:59:59.999Z"),
-            (FIRST_MS, "0000-01-01T00:00:00Z"),
+            (MAX_UNIX_MS, "9999-12-31T23:59:59.999Z"),
+            (MIN_UNIX_MS, "0000-01-01T00:00:00Z"),
         ] {
             assert_eq!(DateTime(milliseconds).to_string(), text);
             assert_eq!(DateTime::parse(text), Some(DateTime(milliseconds)), "{text}");
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn civil_date_conversion_round_trips_for_years_0_to_9999() {
-        for days in (FIRST_MS / DAY_MS)..=(LAST_MS / DAY_MS) {
+        for days in (MIN_UNIX_MS / DAY_MS)..=(MAX_UNIX_MS / DAY_MS) {
             let (year, month, day) = civil_from_days(days);
             assert_eq!(days_from_civil(year, month, day), days);
         }

@@ -64,25 +64,25 @@ pub struct Choice {
 ///
 /// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one then detects the
 /// downgrade attack (RFC 5802 §6, T13).
-pub fn choose(terms: &SelectionInput<'_>) -> Option<Choice> {
-    let offered = |mechanism: Mechanism| terms.mechanisms.iter().any(|name| name == mechanism.name());
-    let kind = binding_type(terms);
-    let plus_offered = terms.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
+pub fn choose(input: &SelectionInput<'_>) -> Option<Choice> {
+    let offered = |mechanism: Mechanism| input.mechanisms.iter().any(|name| name == mechanism.name());
+    let kind = binding_type(input);
+    let plus_offered = input.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
     let flag = |mechanism: Mechanism| match kind {
         Some(kind) if mechanism.is_plus() => BindingFlag::Bound(kind),
-        _ if !plus_offered && !terms.bindings.is_empty() => BindingFlag::NotOffered,
+        _ if !plus_offered && !input.bindings.is_empty() => BindingFlag::NotOffered,
         _ => BindingFlag::Unsupported,
     };
-    let usable = |mechanism: &Mechanism| terms.allowed.contains(mechanism) && (!mechanism.is_plus() || kind.is_some());
+    let usable = |mechanism: &Mechanism| input.allowed.contains(mechanism) && (!mechanism.is_plus() || kind.is_some());
     let mechanism = Mechanism::ALL.iter().copied().filter(usable).find(|&mechanism| offered(mechanism))?;
-    let binding_types = terms.binding_types.unwrap_or_default().iter().map(String::as_str);
-    let offered = offered_text(terms.mechanisms.iter().map(String::as_str), binding_types);
+    let binding_types = input.binding_types.unwrap_or_default().iter().map(String::as_str);
+    let offered = offered_text(input.mechanisms.iter().map(String::as_str), binding_types);
     Some(Choice { mechanism, flag: flag(mechanism), offered })
 }
 
 /// The strongest channel binding type that both sides support.
-fn binding_type(terms: &SelectionInput<'_>) -> Option<ChannelBindingType> {
-    terms.bindings.types().find(|kind| match terms.binding_types {
+fn binding_type(input: &SelectionInput<'_>) -> Option<ChannelBindingType> {
+    input.bindings.types().find(|kind| match input.binding_types {
         Some(offered) => offered.iter().any(|name| name == kind.name()),
         None => true,
     })

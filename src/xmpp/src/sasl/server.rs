@@ -120,7 +120,7 @@ impl Exchange {
                 Mechanism::Plain => self.handle_plain(message),
                 Mechanism::Scram { hash, plus } => self.handle_client_first(hash, plus, message),
             },
-            (State::AwaitingFinal(challenged), Some(message)) => self.handle_client_final(*challenged, message),
+            (State::AwaitingFinal(sent_challenge), Some(message)) => self.handle_client_final(*sent_challenge, message),
             _ => Err(SaslCondition::MalformedRequest.into()),
         };
         outcome.unwrap_or_else(Step::Failure)
@@ -191,7 +191,7 @@ impl Exchange {
         Ok(Step::Ask(question))
     }
 
-    fn handle_client_final(&mut self, challenged: SentChallenge, message: &[u8]) -> Result<Step, SaslFailure> {
+    fn handle_client_final(&mut self, sent_challenge: SentChallenge, message: &[u8]) -> Result<Step, SaslFailure> {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return Err(SaslCondition::MalformedRequest.into()) };
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let (without_proof, proof) = message.rsplit_once(",p=").ok_or(malformed("p= is missing"))?;
@@ -206,14 +206,14 @@ impl Exchange {
             |text: &str| decode_base64(text).ok().filter(|data| !data.is_empty()).ok_or(malformed("not base64"));
         let proof = decode(proof)?;
         // This detects a man in the middle who relays messages between two TLS connections (RFC 5802 §6).
-        if decode(binding)? != challenged.first.binding || nonce != challenged.nonce {
+        if decode(binding)? != sent_challenge.first.binding || nonce != sent_challenge.nonce {
             return Err(SaslCondition::NotAuthorized.into());
         }
         if proof.len() != hash.output_len() {
             return Err(malformed("the proof has a wrong length"));
         }
-        let auth_message = format!("{},{},{without_proof}", challenged.first.bare, challenged.challenge).into_bytes();
-        let account = challenged.first.account;
+        let auth_message = format!("{},{},{without_proof}", sent_challenge.first.bare, sent_challenge.challenge).into_bytes();
+        let account = sent_challenge.first.account;
         self.state = State::CheckingProof { account: account.clone() };
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
     }

@@ -100,7 +100,7 @@ fn run_with_cached_password(
 type Outcome = Result<(BareJid, Result<(), ClientError>), SaslFailure>;
 
 /// Feeds messages to a server, answers its questions, and returns its last step.
-fn feed(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> Step {
+fn feed_server(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> Step {
     let mut server = server::Exchange::new(mechanism, context);
     let mut last = server.respond(Some(messages[0]));
     for message in &messages[1..] {
@@ -170,7 +170,7 @@ fn scram_exchange_matches_rfc_6120_section_9_1() {
 }
 
 #[test]
-fn a_wrong_password_and_an_unknown_account_fail_alike() {
+fn wrong_password_and_unknown_account_get_the_same_failure() {
     // Threat T14: a failure must not reveal whether the account exists.
     for &mechanism in Mechanism::ALL {
         let wrong = juliet("wrong");
@@ -187,9 +187,9 @@ fn a_wrong_password_and_an_unknown_account_fail_alike() {
 #[test]
 fn scram_proof_with_wrong_channel_binding_is_refused() {
     // A man in the middle relays between two TLS connections, so each side sees different keying material.
-    let theirs = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both_bindings() };
+    let client_bindings = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both_bindings() };
     let server = context_offering(SHA256_PLUS, both_bindings());
-    let failure = run(&choice(&theirs, &server), &juliet("r0m30myr0m30"), &theirs, server);
+    let failure = run(&choice(&client_bindings, &server), &juliet("r0m30myr0m30"), &client_bindings, server);
     assert_eq!(failure, Err(SaslCondition::NotAuthorized.into()));
 }
 
@@ -238,13 +238,13 @@ fn the_authorization_identity_must_be_the_account_itself() {
         ("im.example.com", false),
     ] {
         let plain = format!("{authzid}\0juliet\0r0m30myr0m30");
-        let step = feed(Mechanism::Plain, context(both_bindings()), &[plain.as_bytes()]);
+        let step = feed_server(Mechanism::Plain, context(both_bindings()), &[plain.as_bytes()]);
         let expected = (!allowed).then_some(SaslCondition::InvalidAuthzid);
         assert_eq!(condition(&step), expected, "PLAIN {authzid:?}");
 
         let authzid = if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
         let scram = format!("n,{authzid},n=juliet,r=abc");
-        let step = feed(SHA256, context(both_bindings()), &[scram.as_bytes()]);
+        let step = feed_server(SHA256, context(both_bindings()), &[scram.as_bytes()]);
         assert_eq!(condition(&step), expected, "SCRAM {authzid:?}");
     }
 }
@@ -262,7 +262,7 @@ fn malformed_plain_messages_are_refused() {
         (b"\0jul iet\0r0m30myr0m30", SaslCondition::NotAuthorized),
     ] {
         assert_eq!(
-            condition(&feed(Mechanism::Plain, context(both_bindings()), &[message])),
+            condition(&feed_server(Mechanism::Plain, context(both_bindings()), &[message])),
             Some(expected),
             "{message:?}"
         );
@@ -289,11 +289,11 @@ fn malformed_first_messages_of_scram_are_refused() {
         "p=tls-unique,,n=juliet,r=abc",
         "F,n,,n=juliet,r=abc",
     ] {
-        let step = feed(SHA256, context(both_bindings()), &[message.as_bytes()]);
+        let step = feed_server(SHA256, context(both_bindings()), &[message.as_bytes()]);
         assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
     for message in ["n,,n=juliet,r=abc", "y,,n=juliet,r=abc", "p=tls-unique,,n=juliet,r=abc", "p=,,n=juliet,r=abc"] {
-        let step = feed(SHA256_PLUS, context(both_bindings()), &[message.as_bytes()]);
+        let step = feed_server(SHA256_PLUS, context(both_bindings()), &[message.as_bytes()]);
         assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
 }
@@ -313,7 +313,7 @@ fn malformed_final_messages_of_scram_are_refused() {
         (format!("c=biws,r={nonce}"), SaslCondition::MalformedRequest),
         (String::new(), SaslCondition::MalformedRequest),
     ] {
-        let step = feed(SHA256, context(both_bindings()), &[b"n,,n=juliet,r=abc", message.as_bytes()]);
+        let step = feed_server(SHA256, context(both_bindings()), &[b"n,,n=juliet,r=abc", message.as_bytes()]);
         assert_eq!(condition(&step), Some(expected), "{message:?}");
     }
 }
@@ -325,7 +325,7 @@ fn scram_username_with_comma_and_equals_sign_is_unescaped() {
 }
 
 #[test]
-fn without_initial_response_an_empty_challenge_comes_first() {
+fn auth_without_initial_response_gets_an_empty_challenge() {
     let mut server = server::Exchange::new(Mechanism::Plain, context(both_bindings()));
     assert!(matches!(server.respond(None), Step::Challenge(challenge) if challenge.is_empty()));
     assert!(matches!(server.respond(Some(b"\0juliet\0x")), Step::Ask(_)));
@@ -437,7 +437,7 @@ proptest! {
     fn random_input_never_panics_or_authenticates(messages in prop::collection::vec(message(), 1..4), at in 0..Mechanism::ALL.len()) {
         let mechanism = Mechanism::ALL[at];
         let messages: Vec<&[u8]> = messages.iter().map(Vec::as_slice).collect();
-        let step = feed(mechanism, context(both_bindings()), &messages);
+        let step = feed_server(mechanism, context(both_bindings()), &messages);
         let succeeded = matches!(step, Step::Success { .. });
         prop_assert!(!succeeded);
         let choice = choice(&both_bindings(), &context_offering(mechanism, both_bindings()));

@@ -13,8 +13,8 @@ use crate::{Envelope, Jid, ns};
 /// `is_ours` decides, given that address as written.
 pub(super) fn is_server_asserted(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let address = |name: &[u8]| {
-        let attribute = tag.attributes.iter().find(|it| it.name.whole.of(bytes) == name);
-        attribute.map(|attribute| attribute.value.of(bytes))
+        let attribute = tag.attributes.iter().find(|it| it.name.whole.slice(bytes) == name);
+        attribute.map(|attribute| attribute.value.slice(bytes))
     };
     match (namespace, tag.name.local(bytes)) {
         // XEP-0359 §3: an id without `by` is invalid, but a recipient might still trust it.

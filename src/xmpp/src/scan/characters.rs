@@ -17,12 +17,12 @@ pub(super) fn leading_whitespace(bytes: &[u8]) -> usize {
 
 /// Whether a byte may be part of a name. All non-ASCII bytes pass here, and [`check_name`] validates them.
 pub(super) fn is_name_byte(byte: u8) -> bool {
-    BYTE_CLASSES[usize::from(byte)] & NAME != 0
+    BYTE_CLASSES[usize::from(byte)] & NAME_BYTE != 0
 }
 
 /// Whether a byte of an attribute value needs no further check: ASCII, and not a quote, markup or a control character.
 pub(super) fn is_plain_value_byte(byte: u8) -> bool {
-    BYTE_CLASSES[usize::from(byte)] & VALUE != 0
+    BYTE_CLASSES[usize::from(byte)] & PLAIN_VALUE_BYTE != 0
 }
 
 /// Reads the name without a colon (`NCName`) at `start` and returns its end offset, or `Ok(None)` if `bytes` ends first.
@@ -46,18 +46,18 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
 
 /// Checks a name without a colon (`NCName`) whose bytes have all passed [`is_name_byte`].
 pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
-    const EMPTY: ScanError = ScanError::NotWellFormed("a name is empty");
-    const START: ScanError = ScanError::NotWellFormed("a name starts with an invalid character");
-    const INSIDE: ScanError = ScanError::NotWellFormed("a name contains an invalid character");
-    let &first = name.first().ok_or(EMPTY)?;
+    const EMPTY_NAME: ScanError = ScanError::NotWellFormed("a name is empty");
+    const INVALID_START: ScanError = ScanError::NotWellFormed("a name starts with an invalid character");
+    const INVALID_CHARACTER: ScanError = ScanError::NotWellFormed("a name contains an invalid character");
+    let &first = name.first().ok_or(EMPTY_NAME)?;
     if name.is_ascii() {
-        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(START) };
+        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(INVALID_START) };
     }
     let mut characters = as_text(name)?.chars();
     if !characters.next().is_some_and(is_name_start) {
-        return Err(START);
+        return Err(INVALID_START);
     }
-    if characters.all(is_name_character) { Ok(()) } else { Err(INSIDE) }
+    if characters.all(is_name_character) { Ok(()) } else { Err(INVALID_CHARACTER) }
 }
 
 /// Converts bytes to text, and fails if they are not UTF-8.
@@ -127,8 +127,8 @@ fn is_name_character(character: char) -> bool {
 }
 
 const NAME_START: u8 = 1;
-const NAME: u8 = 1 << 1;
-const VALUE: u8 = 1 << 2;
+const NAME_BYTE: u8 = 1 << 1;
+const PLAIN_VALUE_BYTE: u8 = 1 << 2;
 
 static BYTE_CLASSES: [u8; 256] = build_byte_classes();
 
@@ -142,10 +142,10 @@ const fn build_byte_classes() -> [u8; 256] {
             classes[byte] |= NAME_START;
         }
         if letter || it.is_ascii_digit() || it == b'-' || it == b'.' || !it.is_ascii() {
-            classes[byte] |= NAME;
+            classes[byte] |= NAME_BYTE;
         }
         if it.is_ascii() && it >= b' ' && !matches!(it, b'<' | b'&' | b'\'' | b'"') {
-            classes[byte] |= VALUE;
+            classes[byte] |= PLAIN_VALUE_BYTE;
         }
         byte += 1;
     }

@@ -190,8 +190,8 @@ impl Scanner {
     }
 
     fn read_close(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
-        let Some(length) = state.end_tag.end_tag(bytes)? else { return Ok(ReadOutcome::NeedMore) };
-        if !self.stream.is_ended_by(&bytes[..length]) {
+        let Some(length) = state.end_tag.find_end_tag_end(bytes)? else { return Ok(ReadOutcome::NeedMore) };
+        if !self.stream.is_closing_tag(&bytes[..length]) {
             return Err(ScanError::NotWellFormed("an end tag that is not the stream's"));
         }
         self.stage = Stage::Closed;
@@ -266,7 +266,7 @@ impl ItemState {
         let name_end = tag.name.whole.end as usize;
         let mut standalone = Vec::with_capacity(bytes.len() + 128);
         standalone.extend_from_slice(&bytes[..name_end]);
-        let has_default = tag.attributes.iter().any(|it| it.name.whole.of(bytes) == b"xmlns");
+        let has_default = tag.attributes.iter().any(|it| it.name.whole.slice(bytes) == b"xmlns");
         if !has_default && !stream.default_namespace().is_empty() {
             standalone.extend_from_slice(b" xmlns='");
             standalone.extend_from_slice(stream.default_namespace().as_bytes());
@@ -285,22 +285,22 @@ impl Envelope {
     /// # Errors
     /// The scanner's errors, and [`ScanError::BadFormat`] if the input is not a stanza, would be [`Item::Rejected`], or has trailing data.
     pub fn read_standalone(bytes: &[u8]) -> Result<Self, ScanError> {
-        const NO_STANZA: ScanError = ScanError::BadFormat("expected exactly one stanza");
+        const NOT_ONE_STANZA: ScanError = ScanError::BadFormat("expected exactly one stanza");
         const LIMITS: Limits = Limits::REPARSE;
         let bytes = &bytes[leading_whitespace(bytes)..];
         if bytes.first() != Some(&b'<') || bytes.len() > LIMITS.stanza_bytes {
-            return Err(NO_STANZA);
+            return Err(NOT_ONE_STANZA);
         }
         let stream = Stream::default();
         let mut state =
             ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
         let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
         if leading_whitespace(&bytes[length..]) < bytes.len() - length {
-            return Err(NO_STANZA);
+            return Err(NOT_ONE_STANZA);
         }
         match state.finish(bytes, length, &stream)? {
             Item::Stanza(envelope) => Ok(envelope),
-            _ => Err(NO_STANZA),
+            _ => Err(NOT_ONE_STANZA),
         }
     }
 }

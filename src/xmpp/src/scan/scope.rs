@@ -41,9 +41,9 @@ enum Namespace {
 }
 
 impl Namespace {
-    fn of<'a>(&'a self, bytes: &'a [u8]) -> &'a [u8] {
+    fn as_bytes<'a>(&'a self, bytes: &'a [u8]) -> &'a [u8] {
         match self {
-            Namespace::Raw(span) => span.of(bytes),
+            Namespace::Raw(span) => span.slice(bytes),
             Namespace::Unescaped(namespace) => namespace,
         }
     }
@@ -95,12 +95,12 @@ impl Scope {
             if self.bindings.len() + stream.prefixes().len() >= limits.declarations {
                 return Err(ScanError::Limit("namespace declarations"));
             }
-            let namespace = if attribute.plain {
+            let namespace = if attribute.is_plain {
                 Namespace::Raw(attribute.value)
             } else {
                 Namespace::Unescaped(attribute.unescaped(bytes)?.as_bytes().into())
             };
-            check_declaration(prefix.of(bytes), namespace.of(bytes))?;
+            check_declaration(prefix.slice(bytes), namespace.as_bytes(bytes))?;
             self.bindings.push(Binding { prefix, namespace });
         }
         Ok(())
@@ -145,7 +145,7 @@ impl Scope {
             NamespaceRef::Xml => ns::XML.as_bytes(),
             NamespaceRef::StreamDefault => stream.default_namespace().as_bytes(),
             NamespaceRef::Stream(index) => stream.prefixes().nth(index).map_or(b"", |declared| declared.1.as_bytes()),
-            NamespaceRef::Local(index) => self.bindings[index].namespace.of(bytes),
+            NamespaceRef::Local(index) => self.bindings[index].namespace.as_bytes(bytes),
         }
     }
 

@@ -144,7 +144,7 @@ impl Summary {
             logged: 0,
             postmark: Default::default(),
             attributes: other_attributes(root, bytes, scope, stream),
-            content: Bytes::copy_from_slice(content.of(bytes)),
+            content: Bytes::copy_from_slice(content.slice(bytes)),
         }))
     }
 }
@@ -163,7 +163,7 @@ impl<'a> Fields<'a> {
     fn read(tag: &Tag, bytes: &'a [u8]) -> Result<Self, ScanError> {
         let mut fields = Self::default();
         for attribute in &tag.attributes {
-            let field = match attribute.name.whole.of(bytes) {
+            let field = match attribute.name.whole.slice(bytes) {
                 b"to" => &mut fields.to,
                 b"from" => &mut fields.from,
                 b"id" => &mut fields.id,
@@ -182,10 +182,10 @@ impl<'a> Fields<'a> {
 fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> Bytes {
     let mut others = Vec::new();
     for attribute in &tag.attributes {
-        let name = attribute.name.whole.of(bytes);
+        let name = attribute.name.whole.slice(bytes);
         if !matches!(name, b"to" | b"from" | b"id" | b"type" | b"xml:lang" | b"xmlns") {
             others.push(b' ');
-            others.extend_from_slice(attribute.whole().of(bytes));
+            others.extend_from_slice(attribute.whole().slice(bytes));
         }
     }
     declare_used_prefixes(&mut others, scope, stream);

@@ -66,7 +66,7 @@ impl Stream {
     }
 
     /// Whether the complete tag `tag` is the end tag of the stream element.
-    pub(super) fn is_ended_by(&self, tag: &[u8]) -> bool {
+    pub(super) fn is_closing_tag(&self, tag: &[u8]) -> bool {
         let name = self.custom_name.as_deref().unwrap_or("stream:stream");
         let after = tag.strip_prefix(b"</").and_then(|tag| tag.strip_prefix(name.as_bytes()));
         after.is_some_and(|after| after[leading_whitespace(after)..] == *b">")
@@ -101,7 +101,7 @@ impl Stream {
         let mut others = Vec::new();
         for attribute in &tag.attributes {
             let value = attribute.unescaped(bytes)?.into_owned();
-            match (attribute.role, attribute.name.whole.of(bytes)) {
+            match (attribute.role, attribute.name.whole.slice(bytes)) {
                 (Role::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => stream.has_stream_prefix = true,
                 (Role::DeclaresPrefix, _) => {
                     others.push((as_text(attribute.name.local(bytes))?.into(), value.into()));
@@ -123,7 +123,7 @@ impl Stream {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }
         stream.lang = header.lang.as_deref().map(Into::into);
-        let name = as_text(tag.name.whole.of(bytes))?;
+        let name = as_text(tag.name.whole.slice(bytes))?;
         stream.custom_name = (name != "stream:stream").then(|| name.into());
         Ok((stream, header))
     }

@@ -19,7 +19,7 @@ impl Span {
         Self { start: start as u32, end: end as u32 }
     }
 
-    pub(super) fn of(self, bytes: &[u8]) -> &[u8] {
+    pub(super) fn slice(self, bytes: &[u8]) -> &[u8] {
         &bytes[self.start as usize..self.end as usize]
     }
 }
@@ -43,7 +43,7 @@ impl QName {
     }
 
     pub(super) fn local(self, bytes: &[u8]) -> &[u8] {
-        self.local_span().of(bytes)
+        self.local_span().slice(bytes)
     }
 
     pub(super) fn local_span(self) -> Span {
@@ -69,7 +69,7 @@ pub(super) struct Attribute {
     /// The raw value between the quotes.
     pub(super) value: Span,
     /// Whether the value needs no unescaping: it is ASCII, with no references and no white space other than spaces.
-    pub(super) plain: bool,
+    pub(super) is_plain: bool,
 }
 
 impl Attribute {
@@ -80,8 +80,8 @@ impl Attribute {
 
     /// The value, unescaped and normalized.
     pub(super) fn unescaped(self, bytes: &[u8]) -> Result<Cow<'_, str>, ScanError> {
-        let raw = self.value.of(bytes);
-        if self.plain { as_text(raw).map(Cow::Borrowed) } else { reference::unescape(raw) }
+        let raw = self.value.slice(bytes);
+        if self.is_plain { as_text(raw).map(Cow::Borrowed) } else { reference::unescape(raw) }
     }
 }
 
@@ -133,8 +133,8 @@ impl Tag {
     /// expanded name under two prefixes.
     fn check_unique_names(&self, bytes: &[u8]) -> Result<(), ScanError> {
         for (at, attribute) in self.attributes.iter().enumerate() {
-            let name = attribute.name.whole.of(bytes);
-            if self.attributes[..at].iter().any(|other| other.name.whole.of(bytes) == name) {
+            let name = attribute.name.whole.slice(bytes);
+            if self.attributes[..at].iter().any(|other| other.name.whole.slice(bytes) == name) {
                 return Err(ScanError::NotWellFormed("a duplicate attribute"));
             }
         }
@@ -174,13 +174,13 @@ fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<
         Some(&quote @ (b'\'' | b'"')) => quote,
         Some(_) => return Err(ScanError::NotWellFormed("an attribute's value without quotes")),
     };
-    let Some((value, plain)) = read_value(bytes, at + 1, quote)? else { return Ok(None) };
+    let Some((value, is_plain)) = read_value(bytes, at + 1, quote)? else { return Ok(None) };
     let role = match name.prefix(bytes) {
         b"xmlns" => Role::DeclaresPrefix,
         b"" if name.local(bytes) == b"xmlns" => Role::DeclaresDefault,
         _ => Role::Attribute,
     };
-    Ok(Some(Attribute { name, role, value, plain }))
+    Ok(Some(Attribute { name, role, value, is_plain }))
 }
 
 /// Reads an attribute value. Returns its span, and whether it needs no unescaping.

@@ -11,34 +11,34 @@ use super::ScanError;
 #[derive(Debug, Default)]
 pub(super) struct EndSearch {
     /// The number of bytes from the token's start that are already searched.
-    seen: usize,
+    searched_bytes: usize,
     /// Within a start tag: the quote that is open.
     quote: Option<u8>,
 }
 
 impl EndSearch {
     /// Whether the current token has not been searched yet.
-    pub(super) fn is_fresh(&self) -> bool {
-        self.seen == 0
+    pub(super) fn is_at_token_start(&self) -> bool {
+        self.searched_bytes == 0
     }
 
     /// The end of the character data at the front of `bytes`: the next `<`.
-    pub(super) fn text(&mut self, bytes: &[u8]) -> Option<usize> {
-        let found = memchr(b'<', &bytes[self.seen..]).map(|at| self.seen + at);
+    pub(super) fn find_text_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        let found = memchr(b'<', &bytes[self.searched_bytes..]).map(|at| self.searched_bytes + at);
         self.record_progress(found, bytes.len())
     }
 
     /// The end of the CDATA section at the front of `bytes`, after its `]]>`.
-    pub(super) fn cdata(&mut self, bytes: &[u8]) -> Option<usize> {
-        let from = self.seen.max(CDATA_START.len());
+    pub(super) fn find_cdata_end(&mut self, bytes: &[u8]) -> Option<usize> {
+        let from = self.searched_bytes.max(CDATA_START.len());
         let found = bytes.get(from..).and_then(|rest| memchr::memmem::find(rest, b"]]>")).map(|at| from + at + 3);
         // The last two bytes may be the start of `]]>`.
         self.record_progress(found, bytes.len().saturating_sub(2))
     }
 
     /// Returns the offset after the `>` of the end tag at the front of `bytes`.
-    pub(super) fn end_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
-        let from = self.seen.max(2);
+    pub(super) fn find_end_tag_end(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
+        let from = self.searched_bytes.max(2);
         match memchr2(b'<', b'>', &bytes[from..]).map(|at| from + at) {
             Some(at) if bytes[at] == b'<' => Err(MARKUP_IN_TAG),
             found => Ok(self.record_progress(found.map(|at| at + 1), bytes.len())),
@@ -46,8 +46,8 @@ impl EndSearch {
     }
 
     /// Returns the offset after the `>` of the start tag at the front of `bytes`.
-    pub(super) fn start_tag(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
-        let mut at = self.seen.max(1);
+    pub(super) fn find_start_tag_end(&mut self, bytes: &[u8]) -> Result<Option<usize>, ScanError> {
+        let mut at = self.searched_bytes.max(1);
         loop {
             let found = match self.quote {
                 Some(quote) => memchr2(quote, b'<', &bytes[at..]),
@@ -64,10 +64,10 @@ impl EndSearch {
         }
     }
 
-    fn record_progress(&mut self, found: Option<usize>, seen: usize) -> Option<usize> {
+    fn record_progress(&mut self, found: Option<usize>, searched_bytes: usize) -> Option<usize> {
         match found {
             Some(_) => *self = Self::default(),
-            None => self.seen = seen,
+            None => self.searched_bytes = searched_bytes,
         }
         found
     }

@@ -58,7 +58,7 @@ pub(super) struct Walk {
     /// Where the last token read begins.
     token_start: usize,
     search: EndSearch,
-    open: SmallVec<[OpenElement; 8]>,
+    open_elements: SmallVec<[OpenElement; 8]>,
     scope: Scope,
     tag: Tag,
     namespace_ref: NamespaceRef,
@@ -71,19 +71,19 @@ impl Walk {
         if self.tag.empty {
             self.tag.empty = false;
             self.token_start = self.offset;
-            if let Some(step) = self.close() {
+            if let Some(step) = self.close_element() {
                 return Ok(step);
             }
         }
         loop {
             let rest = &bytes[self.offset..];
             let token = match rest {
-                [b'<', b'/', ..] => self.end_tag(bytes)?,
-                [b'<', b'!', ..] => self.cdata(rest)?,
+                [b'<', b'/', ..] => self.read_end_tag(bytes)?,
+                [b'<', b'!', ..] => self.read_cdata(rest)?,
                 [b'<', b'?', ..] => return Err(ScanError::Restricted("a processing instruction")),
-                [b'<', _, ..] => self.start_tag(bytes, stream, limits)?,
+                [b'<', _, ..] => self.read_start_tag(bytes, stream, limits)?,
                 [] | [b'<'] => Token::Incomplete,
-                _ => self.text(rest)?,
+                _ => self.read_text(rest)?,
             };
             match token {
                 Token::Incomplete => return Ok(Step::NeedMore),
@@ -124,75 +124,75 @@ impl Walk {
         &self.scope
     }
 
-    fn text(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
-        let Some(length) = self.search.text(rest) else { return Ok(Token::Incomplete) };
+    fn read_text(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
+        let Some(length) = self.search.find_text_end(rest) else { return Ok(Token::Incomplete) };
         check_text(&rest[..length])?;
         self.consume(length);
         Ok(Token::Consumed)
     }
 
-    fn cdata(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
+    fn read_cdata(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
         if !begins_cdata(rest)? {
             return Ok(Token::Incomplete);
         }
-        if self.open.is_empty() {
+        if self.open_elements.is_empty() {
             return Err(ScanError::BadFormat("character data outside of any stanza"));
         }
-        let Some(length) = self.search.cdata(rest) else { return Ok(Token::Incomplete) };
+        let Some(length) = self.search.find_cdata_end(rest) else { return Ok(Token::Incomplete) };
         check_characters(&rest[CDATA_START.len()..length])?;
         self.consume(length);
         Ok(Token::Consumed)
     }
 
-    fn start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Token, ScanError> {
+    fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Token, ScanError> {
         let mut read = Ok(None);
-        if self.search.is_fresh() {
+        if self.search.is_at_token_start() {
             read = self.tag.read(bytes, self.offset, limits);
         }
         let end = match read {
             Ok(Some(end)) => end,
             // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
             _ => {
-                let Some(length) = self.search.start_tag(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
+                let Some(length) = self.search.find_start_tag_end(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
                 let truncated = ScanError::NotWellFormed("a tag ends too early");
                 self.tag.read(&bytes[..self.offset + length], self.offset, limits)?.ok_or(truncated)?
             }
         };
-        if self.open.len() >= limits.depth {
+        if self.open_elements.len() >= limits.depth {
             return Err(ScanError::Limit("depth"));
         }
-        self.open.push(OpenElement { name: self.tag.name.whole, outer_declarations: self.scope.len() });
+        self.open_elements.push(OpenElement { name: self.tag.name.whole, outer_declarations: self.scope.len() });
         self.namespace_ref = self.scope.enter(&self.tag, bytes, stream, limits)?;
         self.consume(end - self.offset);
-        Ok(match self.open.len() {
+        Ok(match self.open_elements.len() {
             1 => Token::Reached(Step::Root),
             2 => Token::Reached(Step::Child),
             _ if self.tag.empty => {
                 self.tag.empty = false;
-                self.close().into()
+                self.close_element().into()
             }
             _ => Token::Consumed,
         })
     }
 
-    fn end_tag(&mut self, bytes: &[u8]) -> Result<Token, ScanError> {
+    fn read_end_tag(&mut self, bytes: &[u8]) -> Result<Token, ScanError> {
         const UNMATCHED: ScanError = ScanError::NotWellFormed("an end tag that does not match its start tag");
-        let Some(length) = self.search.end_tag(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
-        let name = self.open.last().ok_or(UNMATCHED)?.name.of(bytes);
+        let Some(length) = self.search.find_end_tag_end(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
+        let name = self.open_elements.last().ok_or(UNMATCHED)?.name.slice(bytes);
         let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED)?;
         if after_name[leading_whitespace(after_name)..] != *b">" {
             return Err(UNMATCHED);
         }
         self.consume(length);
-        Ok(self.close().into())
+        Ok(self.close_element().into())
     }
 
     /// Leaves the innermost element.
-    fn close(&mut self) -> Option<Step> {
-        if let Some(open) = self.open.pop() {
+    fn close_element(&mut self) -> Option<Step> {
+        if let Some(open) = self.open_elements.pop() {
             self.scope.leave(open.outer_declarations);
         }
-        match self.open.len() {
+        match self.open_elements.len() {
             0 => Some(Step::End),
             1 => Some(Step::ChildEnd),
             _ => None,

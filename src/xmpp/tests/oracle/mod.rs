@@ -34,7 +34,7 @@ pub fn check(bytes: &[u8], cuts: &[usize]) {
 fn check_trees(scan: &Scan, bytes: &[u8]) {
     let Some(Item::Open(_)) = scan.items.first() else { return };
     let closed = scan.items.last() == Some(&Item::Close);
-    let mut accepted = bytes[..scan.accepted].to_vec();
+    let mut accepted = bytes[..scan.accepted_len].to_vec();
     // Remove the XML declaration and the white space before the header, which rxml rejects without a declaration.
     if accepted.starts_with(b"<?xml") {
         let end = accepted.windows(2).position(|it| it == b"?>").expect("an accepted declaration has an end");
@@ -48,11 +48,11 @@ fn check_trees(scan: &Scan, bytes: &[u8]) {
         let end_tag = format!("</{}>", &name[..end]);
         accepted.extend_from_slice(end_tag.as_bytes());
     }
-    let shown = String::from_utf8_lossy(&accepted);
-    let by_quick_xml = Element::parse(&accepted).unwrap_or_else(|error| panic!("quick-xml: {error}: {shown}"));
+    let input_text = String::from_utf8_lossy(&accepted);
+    let by_quick_xml = Element::parse(&accepted).unwrap_or_else(|error| panic!("quick-xml: {error}: {input_text}"));
     assert_items(&scan.items, &by_quick_xml, "quick-xml");
     if rxml_can_parse(&accepted) {
-        let by_rxml = parse_with_rxml(&accepted).unwrap_or_else(|error| panic!("rxml: {error}: {shown}"));
+        let by_rxml = parse_with_rxml(&accepted).unwrap_or_else(|error| panic!("rxml: {error}: {input_text}"));
         assert_items(&scan.items, &by_rxml, "rxml");
     }
 }
@@ -93,9 +93,9 @@ fn check_standalone(envelope: &Envelope) {
         let by_rxml = parse_with_rxml(&standalone).expect("rxml parses the accepted stanza");
         assert_eq!(canonical(&by_rxml), canonical(&by_quick_xml));
     }
-    let mut again = Vec::new();
-    by_quick_xml.write(&mut again, "");
-    assert_eq!(Element::parse(&again), Ok(by_quick_xml));
+    let mut rewritten = Vec::new();
+    by_quick_xml.write(&mut rewritten, "");
+    assert_eq!(Element::parse(&rewritten), Ok(by_quick_xml));
     let mut stripped = envelope.clone();
     stripped.strip_server_asserted(|_| true).expect("the content was scanned");
     assert!(!stripped.flags.has(Flags::ASSERTED), "{stripped:?}");
@@ -108,13 +108,13 @@ pub struct Scan {
     /// The error that ended the scan, if any.
     pub error: Option<ScanError>,
     /// The end offset of the last item. Valid only if the input was one chunk.
-    pub accepted: usize,
+    pub accepted_len: usize,
 }
 
 /// Scans `pieces`.
 pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> Scan {
     let mut scanner = Scanner::new(limits);
-    let mut scan = Scan { items: Vec::new(), error: None, accepted: 0 };
+    let mut scan = Scan { items: Vec::new(), error: None, accepted_len: 0 };
     for mut piece in pieces {
         let length = piece.len();
         loop {
@@ -123,7 +123,7 @@ pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> S
                 Ok(None) => break,
                 Err(error) => return Scan { error: Some(error), ..scan },
             }
-            scan.accepted = length - piece.len();
+            scan.accepted_len = length - piece.len();
         }
         assert!(piece.is_empty(), "a scanner that needs more input has consumed it all");
     }

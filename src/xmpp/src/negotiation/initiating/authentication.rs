@@ -56,7 +56,7 @@ enum Kind {
     Token(Secret),
     Bearer,
     /// No server proof is expected: the mechanism has none, or it has already been verified.
-    Unchecked,
+    NoServerProof,
 }
 
 fn decode_sasl_data(element: Option<&Element>) -> Result<Vec<u8>, Failure> {
@@ -131,12 +131,12 @@ impl Initiating {
         offered: &[String],
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Result<(Kind, &'static str, Vec<u8>), Failure> {
-        let (offers, none) = (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
+        let (offers, no_mechanism) = (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
         if self.options.certificate && offers("EXTERNAL") {
-            return Ok((Kind::Unchecked, "EXTERNAL", self.config.account.as_str().into()));
+            return Ok((Kind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
         }
         if self.options.anonymous {
-            return offers("ANONYMOUS").then(|| (Kind::Unchecked, "ANONYMOUS", Vec::new())).ok_or_else(none);
+            return offers("ANONYMOUS").then(|| (Kind::NoServerProof, "ANONYMOUS", Vec::new())).ok_or_else(no_mechanism);
         }
         if let Some(token) = self.options.bearer.clone() {
             let request = bearer::Request {
@@ -145,20 +145,20 @@ impl Initiating {
             };
             return (offers(bearer::NAME) && self.tls.is_some())
                 .then(|| (Kind::Bearer, bearer::NAME, request.to_bytes()))
-                .ok_or_else(none);
+                .ok_or_else(no_mechanism);
         }
         let binding_types: Option<Vec<String>> = features
             .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
             .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
         let (bindings, mut allowed) = (self.tls.clone().unwrap_or_default(), self.config.mechanisms.clone());
         allowed.retain(|mechanism| self.tls.is_some() || *mechanism != Mechanism::Plain);
-        let terms = SelectionInput {
+        let selection = SelectionInput {
             mechanisms: offered,
             binding_types: binding_types.as_deref(),
             bindings: &bindings,
             allowed: &allowed,
         };
-        let choice = choose(&terms).ok_or_else(none)?;
+        let choice = choose(&selection).ok_or_else(no_mechanism)?;
         let credentials = Credentials {
             username: self.config.account.local().unwrap_or_default().to_owned(),
             password: self.password()?,
@@ -195,14 +195,14 @@ impl Initiating {
                 }
             }
             ("success", false) => {
-                self.check_server(&mut login, &decode_sasl_data(Some(element))?)?;
-                let (state, mut actions) = self.open(Phase::Authenticated)?;
+                self.verify_server_proof(&mut login, &decode_sasl_data(Some(element))?)?;
+                let (state, mut actions) = self.send_header(Phase::Authenticated)?;
                 actions.insert(0, Action::Restart);
                 return Ok((state, actions));
             }
             ("success", true) => return self.on_sasl2_success(*login, element),
             ("continue", true) => self.begin_upgrade(&mut login, element)?,
-            ("task-data", true) => self.upgrade(&login, element)?,
+            ("task-data", true) => self.answer_upgrade_task(&login, element)?,
             ("failure", _) => return self.on_failure(&login, element, random),
             _ => return Err(Failure::Protocol("an unknown SASL element")),
         };
@@ -210,8 +210,8 @@ impl Initiating {
     }
 
     /// Checks the server's proof, for mechanisms that have one.
-    fn check_server(&mut self, login: &mut Login, data: &[u8]) -> Result<(), Failure> {
-        match std::mem::replace(&mut login.kind, Kind::Unchecked) {
+    fn verify_server_proof(&mut self, login: &mut Login, data: &[u8]) -> Result<(), Failure> {
+        match std::mem::replace(&mut login.kind, Kind::NoServerProof) {
             Kind::Password(mut exchange) => {
                 exchange.success(data)?;
                 self.salted = exchange.salted().cloned();
@@ -225,7 +225,7 @@ impl Initiating {
     fn begin_upgrade(&mut self, login: &mut Login, element: &Element) -> Result<Action, Failure> {
         // Only a server that has proved its knowledge of the password gets a key derived from it.
         let may_upgrade = matches!(login.kind, Kind::Password(_)) || login.upgrade.is_some();
-        self.check_server(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
+        self.verify_server_proof(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
         let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
         let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
         let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
@@ -233,7 +233,7 @@ impl Initiating {
         Ok(send(Element::new(ns::SASL2, "next").with("task", upgrade_name(hash))))
     }
 
-    fn upgrade(&self, login: &Login, element: &Element) -> Result<Action, Failure> {
+    fn answer_upgrade_task(&self, login: &Login, element: &Element) -> Result<Action, Failure> {
         let salt = element.child(ns::SCRAM_UPGRADE, "salt");
         let iterations = salt.and_then(|salt| salt.attribute("iterations")?.parse().ok());
         let (hash, iterations) =
@@ -259,7 +259,7 @@ impl Initiating {
     }
 
     fn on_sasl2_success(&mut self, mut login: Login, success: &Element) -> Step {
-        self.check_server(&mut login, &decode_sasl_data(success.child(ns::SASL2, "additional-data"))?)?;
+        self.verify_server_proof(&mut login, &decode_sasl_data(success.child(ns::SASL2, "additional-data"))?)?;
         if let Some((token, mechanism)) =
             success.child(ns::FAST, "token").and_then(Token::parse).zip(login.token_request)
         {

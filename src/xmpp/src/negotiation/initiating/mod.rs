@@ -157,7 +157,7 @@ pub struct Initiating {
     options: Options,
     mechanism: &'static str,
     /// A FAST login that was pipelined with the stream header, before the server's features arrived.
-    early_login: Option<Box<Login>>,
+    pipelined_login: Option<Box<Login>>,
     /// The server's features, kept to choose another mechanism if `pipelined_login` is refused.
     unauthenticated_features: Option<Element>,
     state: State,
@@ -196,7 +196,7 @@ enum Phase {
 impl Initiating {
     /// Creates a state machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
-        let (resumption, salted, tls, options, mechanism, early_login, unauthenticated_features) = Default::default();
+        let (resumption, salted, tls, options, mechanism, pipelined_login, unauthenticated_features) = Default::default();
         Self {
             config,
             resumption,
@@ -204,7 +204,7 @@ impl Initiating {
             tls,
             options,
             mechanism,
-            early_login,
+            pipelined_login,
             unauthenticated_features,
             state: State::Start,
         }
@@ -262,13 +262,13 @@ impl Initiating {
 
     fn step(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Step {
         match (state, event) {
-            (State::Start, Event::Connected) => self.open(Phase::Unauthenticated),
+            (State::Start, Event::Connected) => self.send_header(Phase::Unauthenticated),
             (State::Start | State::Handshake, Event::TlsEstablished(bindings)) => {
                 self.tls = Some(bindings);
-                let (state, mut actions) = self.open(Phase::Unauthenticated)?;
+                let (state, mut actions) = self.send_header(Phase::Unauthenticated)?;
                 if let Some((login, element)) = self.authenticate_with_token() {
                     self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
-                    self.early_login = Some(login);
+                    self.pipelined_login = Some(login);
                     actions.push(send(element));
                 }
                 Ok((state, actions))
@@ -311,7 +311,7 @@ impl Initiating {
     }
 
     /// Sends a stream header. It names the account only over TLS (RFC 6120 §4.7.1).
-    fn open(&self, phase: Phase) -> Step {
+    fn send_header(&self, phase: Phase) -> Step {
         let from = (self.tls.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
             .then(|| self.config.account.as_str());
         let mut out = Vec::with_capacity(256);
@@ -337,7 +337,7 @@ impl Initiating {
 
     /// Starts TLS whenever it is offered. Continues without TLS only if the configuration allows that (T7).
     fn start_tls_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
-        if let Some(login) = self.early_login.take() {
+        if let Some(login) = self.pipelined_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
                 // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next stream logs in without
                 // it.

@@ -75,11 +75,11 @@ impl Receiving {
         let is_sasl2 = element.namespace() == ns::SASL2;
         let Some(host) = self.host.clone() else { return not_authorized() };
         let (offered, tokens) = (self.methods(), if is_sasl2 { self.token_mechanisms() } else { Vec::new() });
-        let named = element.attribute("mechanism").and_then(Method::from_name);
-        self.mechanism = named.map_or("unknown", Method::name);
+        let requested_method = element.attribute("mechanism").and_then(Method::from_name);
+        self.mechanism = requested_method.map_or("unknown", Method::name);
         let is_offered =
             |method: &Method| offered.contains(method) || matches!(method, Method::Token(it) if tokens.contains(it));
-        let kind = match named.filter(is_offered) {
+        let kind = match requested_method.filter(is_offered) {
             Some(Method::Password(mechanism)) => {
                 Kind::Password(Box::new(self.new_exchange(mechanism, &host, &offered, random)))
             }
@@ -92,10 +92,10 @@ impl Receiving {
                 let Ok(account) = account_jid(&hex(&name), host.domain()) else { return not_authorized() };
                 Kind::Anonymous(account)
             }
-            None if named.is_some() && self.tls.is_none() => {
-                return self.refuse(is_sasl2, SaslCondition::EncryptionRequired.into());
+            None if requested_method.is_some() && self.tls.is_none() => {
+                return self.fail_authentication(is_sasl2, SaslCondition::EncryptionRequired.into());
             }
-            None => return self.refuse(is_sasl2, SaslCondition::InvalidMechanism.into()),
+            None => return self.fail_authentication(is_sasl2, SaslCondition::InvalidMechanism.into()),
         };
         let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
         let requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
@@ -105,7 +105,7 @@ impl Receiving {
                 let message = message.or_else(|| response.filter(|_| is_sasl2).map(|_| Vec::new()));
                 self.on_sasl_message(Box::new(Login { host, kind, requests, account: None }), message.as_deref())
             }
-            Err(condition) => self.refuse(is_sasl2, condition.into()),
+            Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
         }
     }
 
@@ -133,16 +133,16 @@ impl Receiving {
     }
 
     /// Handles the client's element after a challenge.
-    pub(super) fn respond(&mut self, login: Box<Login>, item: &Item) -> Vec<Output> {
+    pub(super) fn on_sasl_response(&mut self, login: Box<Login>, item: &Item) -> Vec<Output> {
         let is_sasl2 = login.requests.is_some();
         let namespace = if is_sasl2 { ns::SASL2 } else { ns::SASL };
         match item {
             Item::Element(element) if element.is(namespace, "response") => match sasl_data(element) {
                 Ok(message) => self.on_sasl_message(login, Some(&message.unwrap_or_default())),
-                Err(condition) => self.refuse(is_sasl2, condition.into()),
+                Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
             },
             Item::Element(element) if element.is(namespace, "abort") => {
-                self.refuse(is_sasl2, SaslCondition::Aborted.into())
+                self.fail_authentication(is_sasl2, SaslCondition::Aborted.into())
             }
             _ => not_authorized(),
         }
@@ -152,7 +152,7 @@ impl Receiving {
         let attempt = match (&mut login.kind, message) {
             (Kind::Password(exchange), message) => {
                 let step = exchange.respond(message);
-                return self.advance(login, step, None);
+                return self.apply_exchange_step(login, step, None);
             }
             (Kind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
             (_, None) => return self.challenge(login, &[]),
@@ -168,14 +168,14 @@ impl Receiving {
         };
         match attempt {
             Ok(attempt) => self.verify(login, attempt),
-            Err(condition) => self.refuse(login.requests.is_some(), condition.into()),
+            Err(condition) => self.fail_authentication(login.requests.is_some(), condition.into()),
         }
     }
 
     /// Builds the login attempt for SASL EXTERNAL. A certificate with several addresses needs an authorization identity (XEP-0178 §2).
     fn certificate_attempt(&self, host: &BareJid, authzid: &[u8]) -> Result<Attempt, SaslCondition> {
         let wanted =
-            (!authzid.is_empty()).then(|| named_account(host, &String::from_utf8_lossy(authzid))).transpose()?;
+            (!authzid.is_empty()).then(|| parse_account_name(host, &String::from_utf8_lossy(authzid))).transpose()?;
         let mut matching =
             self.certificate_accounts().filter(|account| wanted.as_ref().is_none_or(|wanted| wanted == *account));
         match (matching.next(), matching.next()) {
@@ -188,7 +188,7 @@ impl Receiving {
         let malformed = SaslCondition::MalformedRequest;
         let requests = login.requests.as_ref().filter(|requests| requests.agent.is_some()).ok_or(malformed)?;
         let (name, proof) = message.split_at(message.iter().position(|byte| *byte == 0).ok_or(malformed)?);
-        let account = named_account(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
+        let account = parse_account_name(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
         let binding = self.tls.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
         let (count, invalidate) = (requests.token_count, requests.invalidates_token);
         let proof = TokenProof { mechanism, binding, proof: Secret::new(&proof[1..]), count, invalidate };
@@ -213,37 +213,37 @@ impl Receiving {
         match (&mut login.kind, verdict) {
             (Kind::Password(exchange), Verdict::Salt { salt, iterations }) => {
                 let step = exchange.answer(Answer::Salt { salt, iterations });
-                self.advance(login, step, None)
+                self.apply_exchange_step(login, step, None)
             }
             (Kind::Password(exchange), Verdict::Granted(grant)) => {
                 let step = exchange.answer(Answer::Accepted { server_signature: grant.signature.clone() });
-                self.advance(login, step, Some(grant))
+                self.apply_exchange_step(login, step, Some(grant))
             }
             (_, Verdict::Granted(grant)) => {
                 let data = grant.signature.clone();
-                self.succeed(*login, grant, data)
+                self.complete_authentication(*login, grant, data)
             }
             (Kind::Bearer, Verdict::Denied(condition)) if condition != SaslCondition::TemporaryAuthFailure => {
                 self.refuse_bearer(login, condition)
             }
-            (_, Verdict::Denied(condition)) => self.refuse(is_sasl2, condition.into()),
+            (_, Verdict::Denied(condition)) => self.fail_authentication(is_sasl2, condition.into()),
             (_, Verdict::Salt { .. } | Verdict::Redirect(_)) => {
-                self.refuse(is_sasl2, SaslCondition::TemporaryAuthFailure.into())
+                self.fail_authentication(is_sasl2, SaslCondition::TemporaryAuthFailure.into())
             }
         }
     }
 
     /// Acts on the next step of a PLAIN or SCRAM exchange.
-    fn advance(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
+    fn apply_exchange_step(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
         match step {
             Step::Challenge(challenge) => self.challenge(login, &challenge),
             Step::Ask(question) => {
                 self.verify(login, Attempt::new(question.account().clone(), Credential::Question(question)))
             }
             Step::Success { account, data } => {
-                self.succeed(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
+                self.complete_authentication(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
             }
-            Step::Failure(failure) => self.refuse(login.requests.is_some(), failure),
+            Step::Failure(failure) => self.fail_authentication(login.requests.is_some(), failure),
         }
     }
 
@@ -262,7 +262,7 @@ impl Receiving {
         self.challenge(login, error.as_bytes())
     }
 
-    fn succeed(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
+    fn complete_authentication(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
         let Some(requests) = login.requests else {
             self.state = State::Header { account: Some(grant.account) };
             return vec![send(sasl_element("success", &data)), Action::Restart.into()];
@@ -272,7 +272,7 @@ impl Receiving {
     }
 
     /// Reports a failed authentication. After too many, the stream ends (RFC 6120 §6.4.5).
-    pub(super) fn refuse(&mut self, is_sasl2: bool, failure: SaslFailure) -> Vec<Output> {
+    pub(super) fn fail_authentication(&mut self, is_sasl2: bool, failure: SaslFailure) -> Vec<Output> {
         let mut out = Vec::new();
         if is_sasl2 {
             let text = failure.text.map(|text| Element::new(ns::SASL2, "text").with_text(text));
@@ -292,12 +292,12 @@ impl Receiving {
 }
 
 /// The account of `host` that a user name or a bare JID names.
-fn named_account(host: &BareJid, name: &str) -> Result<BareJid, SaslCondition> {
+fn parse_account_name(host: &BareJid, name: &str) -> Result<BareJid, SaslCondition> {
     let account = if name.contains('@') { BareJid::parse(name) } else { account_jid(name, host.domain()) };
     account.ok().filter(|account| account.domain() == host.domain()).ok_or(SaslCondition::InvalidAuthzid)
 }
 
 fn bearer_attempt(host: &BareJid, request: bearer::Request) -> Result<Attempt, SaslCondition> {
-    let account = request.authzid.map_or_else(|| Ok(host.clone()), |name| named_account(host, &name))?;
+    let account = request.authzid.map_or_else(|| Ok(host.clone()), |name| parse_account_name(host, &name))?;
     Ok(Attempt::new(account, Credential::Bearer(request.token)))
 }

@@ -16,7 +16,7 @@ use crate::{Element, FullJid, Secret, StanzaError, ns};
 /// The hash functions that an account can be upgraded to.
 pub(super) const UPGRADE_HASHES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
 /// The maximum number of characters of a client's Bind 2 tag that are used in its resource.
-const TAG_MAX: usize = 64;
+const TAG_CHARS_MAX: usize = 64;
 
 /// The requests that `<authenticate/>` carries in addition to the credentials.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(super) struct InlineRequests {
 impl InlineRequests {
     pub(super) fn parse(element: &Element, token_mechanisms: &[HashedToken]) -> Self {
         let attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
-        let wants = |hash: &Hash| {
+        let is_requested = |hash: &Hash| {
             element.children().any(|it| it.is(ns::SASL_UPGRADE, "upgrade") && it.text() == upgrade_name(*hash))
         };
         Self {
@@ -43,7 +43,7 @@ impl InlineRequests {
                 .filter(|it| token_mechanisms.contains(it)),
             token_count: attribute("fast", "count").and_then(|count| count.parse().ok()),
             invalidates_token: matches!(attribute("fast", "invalidate"), Some("true" | "1")),
-            upgrades: UPGRADE_HASHES.into_iter().filter(wants).collect(),
+            upgrades: UPGRADE_HASHES.into_iter().filter(is_requested).collect(),
             resume: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
             bind: element.child(ns::BIND2, "bind").cloned(),
         }
@@ -65,7 +65,7 @@ pub(super) struct PendingSuccess {
 /// The client element or driver result that a SASL2 login is waiting for.
 #[derive(Debug)]
 enum Stage {
-    Next,
+    TaskSelection,
     TaskData,
     Upgrade,
     Resumption { previous: String },
@@ -74,17 +74,17 @@ enum Stage {
 
 impl PendingSuccess {
     pub(super) fn new(requests: InlineRequests, grant: Grant, data: Vec<u8>) -> Self {
-        Self { requests, grant, data, results: Vec::new(), stage: Stage::Next }
+        Self { requests, grant, data, results: Vec::new(), stage: Stage::TaskSelection }
     }
 
-    fn take_data(&mut self) -> Option<Element> {
+    fn take_additional_data(&mut self) -> Option<Element> {
         (!self.data.is_empty()).then(|| sasl2_element("additional-data", &std::mem::take(&mut self.data)))
     }
 
-    fn success(mut self, identifier: &str) -> Vec<u8> {
+    fn into_success_xml(mut self, identifier: &str) -> Vec<u8> {
         let mut out = Vec::with_capacity(1024);
         Element::new(ns::SASL2, "success")
-            .with_children(self.take_data())
+            .with_children(self.take_additional_data())
             .with_child(Element::new(ns::SASL2, "authorization-identifier").with_text(identifier))
             .with_children(self.results)
             .with_children(self.grant.token.map(|token| token.to_element()))
@@ -94,7 +94,7 @@ impl PendingSuccess {
 }
 
 impl Receiving {
-    fn wait(&mut self, mut inline: Box<PendingSuccess>, stage: Stage, output: Output) -> Vec<Output> {
+    fn enter_stage(&mut self, mut inline: Box<PendingSuccess>, stage: Stage, output: Output) -> Vec<Output> {
         inline.stage = stage;
         self.state = State::Inline(inline);
         vec![output]
@@ -103,9 +103,9 @@ impl Receiving {
     pub(super) fn next_task(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(task) = inline.grant.upgrades.first() else { return self.resume_inline(inline) };
         let task = Element::new(ns::SASL2, "task").with_text(upgrade_name(task.hash));
-        let element = Element::new(ns::SASL2, "continue").with_children(inline.take_data());
+        let element = Element::new(ns::SASL2, "continue").with_children(inline.take_additional_data());
         let element = element.with_child(Element::new(ns::SASL2, "tasks").with_child(task));
-        self.wait(inline, Stage::Next, send(element.to_bytes(ns::CLIENT)))
+        self.enter_stage(inline, Stage::TaskSelection, send(element.to_bytes(ns::CLIENT)))
     }
 
     /// Handles the client's element during an upgrade task.
@@ -115,21 +115,21 @@ impl Receiving {
         };
         match (&inline.stage, element.name()) {
             _ if element.namespace() != ns::SASL2 => not_authorized(),
-            (_, "abort") => self.refuse(true, SaslCondition::Aborted.into()),
-            (Stage::Next, "next") if element.attribute("task") == Some(&upgrade_name(task.hash)) => {
+            (_, "abort") => self.fail_authentication(true, SaslCondition::Aborted.into()),
+            (Stage::TaskSelection, "next") if element.attribute("task") == Some(&upgrade_name(task.hash)) => {
                 let salt = Element::new(ns::SCRAM_UPGRADE, "salt").with("iterations", task.iterations.to_string());
                 let data = Element::new(ns::SASL2, "task-data").with_child(salt.with_text(encode_base64(&task.salt)));
-                self.wait(inline, Stage::TaskData, send(data.to_bytes(ns::CLIENT)))
+                self.enter_stage(inline, Stage::TaskData, send(data.to_bytes(ns::CLIENT)))
             }
             (Stage::TaskData, "task-data") => match element.child(ns::SCRAM_UPGRADE, "hash").map(sasl_data) {
                 Some(Ok(Some(hash))) if hash.len() == task.hash.output_len() => {
                     let credential = Credential::Upgrade { task, salted_password: Secret::new(hash) };
                     let attempt = Attempt::new(inline.grant.account.clone(), credential);
-                    self.wait(inline, Stage::Upgrade, Output::Verify(Box::new(attempt)))
+                    self.enter_stage(inline, Stage::Upgrade, Output::Verify(Box::new(attempt)))
                 }
-                _ => self.refuse(true, SaslCondition::MalformedRequest.into()),
+                _ => self.fail_authentication(true, SaslCondition::MalformedRequest.into()),
             },
-            _ => self.refuse(true, SaslCondition::MalformedRequest.into()),
+            _ => self.fail_authentication(true, SaslCondition::MalformedRequest.into()),
         }
     }
 
@@ -139,7 +139,7 @@ impl Receiving {
                 inline.grant.upgrades.remove(0);
                 self.next_task(inline)
             }
-            _ => self.refuse(true, SaslCondition::TemporaryAuthFailure.into()),
+            _ => self.fail_authentication(true, SaslCondition::TemporaryAuthFailure.into()),
         }
     }
 
@@ -148,7 +148,7 @@ impl Receiving {
             Some(Ok(Some(Command::Resume { previous, handled }))) => {
                 let resume =
                     Action::Resume { account: inline.grant.account.clone(), previous: previous.clone(), handled };
-                return self.wait(inline, Stage::Resumption { previous }, resume.into());
+                return self.enter_stage(inline, Stage::Resumption { previous }, resume.into());
             }
             Some(_) => inline.results.push(management::failed(Condition::BadRequest, None)),
             None => {}
@@ -166,7 +166,7 @@ impl Receiving {
             // A resumed stream gets no features (XEP-0198 §9.2).
             Ok(Resumed { jid, handled }) => {
                 inline.results.push(management::resumed(previous, handled));
-                vec![send(inline.success(jid.as_str())), Action::Established(jid).into()]
+                vec![send(inline.into_success_xml(jid.as_str())), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => {
                 inline.results.push(management::failed(condition, handled));
@@ -181,13 +181,13 @@ impl Receiving {
         // A device always gets the same resource, so its new session replaces its old one.
         let suffix = self.device.clone().unwrap_or_else(|| self.random_suffix.clone());
         let tag: String =
-            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(TAG_MAX).collect();
+            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(TAG_CHARS_MAX).collect();
         let tagged =
             prepare_resource(&format!("{tag}.{suffix}")).ok().filter(|_| !tag.is_empty()).map(|it| it.into_owned());
         let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();
         let output =
             Output::Bind { account: inline.grant.account.clone(), resource: tagged.unwrap_or(suffix), requests };
-        self.wait(inline, Stage::Binding, output)
+        self.enter_stage(inline, Stage::Binding, output)
     }
 
     pub(super) fn on_inline_bind_result(
@@ -199,7 +199,7 @@ impl Receiving {
             Ok((jid, responses)) => {
                 let is_managed = responses.iter().any(|it| it.is(ns::STREAM_MANAGEMENT, "enabled"));
                 inline.results.push(Element::new(ns::BIND2, "bound").with_children(responses));
-                let mut out = inline.success(jid.as_str());
+                let mut out = inline.into_success_xml(jid.as_str());
                 self.write_authenticated_features(&mut out, true, is_managed);
                 vec![send(out), Action::Established(jid).into()]
             }
@@ -215,7 +215,7 @@ impl Receiving {
     /// Sends `<success/>` without binding a resource. The client can then bind or resume as in RFC 6120.
     fn succeed_unbound(&mut self, inline: PendingSuccess) -> Vec<Output> {
         let account = inline.grant.account.clone();
-        let mut out = inline.success(account.as_str());
+        let mut out = inline.into_success_xml(account.as_str());
         self.write_authenticated_features(&mut out, false, false);
         self.state = State::Authenticated { account };
         vec![send(out)]

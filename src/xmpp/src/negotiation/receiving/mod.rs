@@ -329,9 +329,9 @@ impl Receiving {
             (_, Event::Item(Item::Close)) => vec![Action::Close.into()],
             // RFC 6120 §4.9.1.1: a stream error is not answered with another one.
             (_, Event::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => vec![Action::Close.into()],
-            (State::Header { account }, Event::Item(Item::Open(header))) => self.open(&header, account, random),
-            (State::Unauthenticated, Event::Item(item)) => self.negotiate(item, random),
-            (State::Responding(login), Event::Item(item)) => self.respond(login, &item),
+            (State::Header { account }, Event::Item(Item::Open(header))) => self.on_stream_header(&header, account, random),
+            (State::Unauthenticated, Event::Item(item)) => self.on_unauthenticated_item(item, random),
+            (State::Responding(login), Event::Item(item)) => self.on_sasl_response(login, &item),
             (State::Inline(inline), Event::Item(item)) => self.continue_task(inline, &item),
             (State::Authenticated { account }, Event::Item(item)) => self.bind(account, item),
             (State::Handshake, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
@@ -363,7 +363,7 @@ impl Receiving {
     }
 
     /// Answers the client's header with our header, followed by the features or by an error (RFC 6120 §4.9.1.2).
-    fn open(
+    fn on_stream_header(
         &mut self,
         header: &StreamHeader,
         account: Option<BareJid>,
@@ -438,7 +438,7 @@ impl Receiving {
     }
 
     /// Handles the elements allowed before authentication (RFC 6120 §5 and §6, XEP-0077).
-    fn negotiate(&mut self, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
+    fn on_unauthenticated_item(&mut self, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match item {
             Item::Element(element) if element.is(ns::TLS, "starttls") => self.start_tls(),
             Item::Element(element) if element.is(ns::SASL, "auth") => self.authenticate(&element, random),
@@ -469,8 +469,8 @@ impl Receiving {
     }
 
     fn is_registration(&self, stanza: &Envelope) -> bool {
-        let to_host = stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
-        to_host
+        let is_addressed_to_host = stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
+        is_addressed_to_host
             && matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
             && stanza.payload.as_ref().is_some_and(|payload| {
                 payload.is(ns::REGISTER, "query") || (payload.is(ns::PREAUTH, "preauth") && self.accepts_invitations())
@@ -487,8 +487,8 @@ impl Receiving {
             }
             _ => return not_authorized(),
         };
-        let binds = request.payload.as_ref().is_some_and(|payload| payload.is(ns::BIND, "bind"));
-        if request.kind != StanzaType::Iq(IqType::Set) || !binds {
+        let is_bind_request = request.payload.as_ref().is_some_and(|payload| payload.is(ns::BIND, "bind"));
+        if request.kind != StanzaType::Iq(IqType::Set) || !is_bind_request {
             return not_authorized();
         }
         // The response has no addresses, because the client has none yet.

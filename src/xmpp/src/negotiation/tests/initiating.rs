@@ -58,20 +58,20 @@ fn tls_is_used_wherever_it_is_offered() {
 
 #[test]
 fn client_aborts_on_server_protocol_violation() {
-    let protocol = |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
-    assert!(protocol(outcome(&[&OPEN.replace(" version='1.0'", "")])));
-    assert!(protocol(outcome(&[&OPEN.replace("im.example.com", "evil.example")])));
-    assert!(protocol(outcome(&[OPEN, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));
-    assert!(protocol(outcome(&[OPEN, "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"])));
-    assert!(protocol(outcome(&[OPEN, "<message><body>hi</body></message>"])));
+    let is_protocol_failure = |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
+    assert!(is_protocol_failure(outcome(&[&OPEN.replace(" version='1.0'", "")])));
+    assert!(is_protocol_failure(outcome(&[&OPEN.replace("im.example.com", "evil.example")])));
+    assert!(is_protocol_failure(outcome(&[OPEN, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));
+    assert!(is_protocol_failure(outcome(&[OPEN, "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"])));
+    assert!(is_protocol_failure(outcome(&[OPEN, "<message><body>hi</body></message>"])));
     assert_eq!(outcome(&[OPEN, "</stream:stream>"]), Some(Err(Failure::Closed)));
 }
 
 #[test]
-fn a_server_without_a_usable_mechanism_stops_the_client() {
-    let none = |names: &str| Some(Err(Failure::NoMechanism(names.into())));
-    assert_eq!(outcome(&[OPEN, &features(&["X-OTHER", "EXTERNAL"])]), none("X-OTHER EXTERNAL"));
-    assert_eq!(outcome(&[OPEN, "<stream:features/>"]), none(""));
+fn client_aborts_if_no_offered_mechanism_is_usable() {
+    let no_mechanism = |names: &str| Some(Err(Failure::NoMechanism(names.into())));
+    assert_eq!(outcome(&[OPEN, &features(&["X-OTHER", "EXTERNAL"])]), no_mechanism("X-OTHER EXTERNAL"));
+    assert_eq!(outcome(&[OPEN, "<stream:features/>"]), no_mechanism(""));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn client_rejects_scram_success_without_server_signature() {
 }
 
 /// Returns an authenticated client that has a stream to resume, and its reply to these features.
-fn resuming(features: &str) -> (Client, String) {
+fn resuming_client(features: &str) -> (Client, String) {
     let config = Config { mechanisms: vec![Mechanism::Plain], ..config() };
     let resumption = Resumption { previous: "some-long-id".into(), handled: 7 };
     let mut client = Client::resuming(config, Some(resumption));
@@ -102,7 +102,7 @@ const BIND_AND_SM: &str = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/><sm x
 /// XEP-0198 §5: resumption replaces resource binding.
 #[test]
 fn stream_resumption_replaces_resource_binding() {
-    let (mut client, sent) = resuming(BIND_AND_SM);
+    let (mut client, sent) = resuming_client(BIND_AND_SM);
     assert_eq!(sent, "<resume xmlns='urn:xmpp:sm:3' h='7' previd='some-long-id'/>");
     assert_eq!(client.feed_xml("<resumed xmlns='urn:xmpp:sm:3' h='3' previd='some-long-id'/>"), "");
     assert_eq!(client.outcome, Some(Ok("resumed 3".into())));
@@ -110,7 +110,7 @@ fn stream_resumption_replaces_resource_binding() {
 
 #[test]
 fn failed_resumption_falls_back_to_binding_on_the_same_stream() {
-    let (mut client, _) = resuming(BIND_AND_SM);
+    let (mut client, _) = resuming_client(BIND_AND_SM);
     let refusal =
         "<failed xmlns='urn:xmpp:sm:3' h='5'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
     assert!(client.feed_xml(refusal).contains("<resource>balcony</resource>"));
@@ -120,7 +120,7 @@ fn failed_resumption_falls_back_to_binding_on_the_same_stream() {
 
 #[test]
 fn client_binds_immediately_if_stream_management_is_not_offered() {
-    let (client, sent) = resuming(BIND);
+    let (client, sent) = resuming_client(BIND);
     assert!(sent.contains("<resource>balcony</resource>"), "{sent}");
     assert_eq!(client.resume_failure, Some(Failed { condition: None, handled: None }));
 }
@@ -128,7 +128,7 @@ fn client_binds_immediately_if_stream_management_is_not_offered() {
 #[test]
 fn client_aborts_on_invalid_response_to_resume() {
     for answer in ["<resumed xmlns='urn:xmpp:sm:3'/>", "<enabled xmlns='urn:xmpp:sm:3'/>", "<message/>"] {
-        let (mut client, _) = resuming(BIND_AND_SM);
+        let (mut client, _) = resuming_client(BIND_AND_SM);
         client.feed_xml(answer);
         assert!(matches!(client.outcome, Some(Err(Failure::Protocol(_)))), "{answer}");
     }

@@ -31,7 +31,7 @@ fn management_failed(attributes: &str, condition: &str) -> String {
     )
 }
 
-fn plain(message: &str) -> String {
+fn plain_auth(message: &str) -> String {
     format!("<auth {SASL} mechanism='PLAIN'>{}</auth>", encode_base64(message.as_bytes()))
 }
 
@@ -40,10 +40,10 @@ fn sasl_failure(condition: &str) -> String {
 }
 
 /// A server whose client has authenticated over direct TLS and restarted the stream.
-fn authenticated(offer: Offer) -> Server {
+fn authenticated_server(offer: Offer) -> Server {
     let mut server = Server::with_direct_tls(offer, ChannelBindings::default());
     server.feed_xml(OPEN);
-    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
     server.feed_xml(OPEN);
     server
 }
@@ -58,7 +58,7 @@ fn client_stream_error_is_answered_by_closing() {
     let error = format!("<stream:error><not-well-formed xmlns='{STREAMS}'/></stream:error>");
     let mut fresh = Server::new(offer());
     fresh.feed_xml(OPEN);
-    for mut server in [fresh, authenticated(offer())] {
+    for mut server in [fresh, authenticated_server(offer())] {
         assert_eq!(server.feed_xml(&error), "</stream:stream>[close]");
     }
 }
@@ -87,7 +87,7 @@ fn login_matches_rfc_6120_section_9_1() {
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"
     );
     assert_eq!(
-        server.feed_xml(&plain("\0juliet\0r0m30myr0m30")),
+        server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")),
         "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'></success>[restart]"
     );
     assert_eq!(
@@ -169,7 +169,7 @@ fn a_restarted_stream_must_address_the_same_domain() {
 
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
     server.feed_xml(OPEN);
-    server.feed_xml(&plain("\0juliet\0r0m30myr0m30"));
+    server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
     let answer = server.feed_xml(&open_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
@@ -185,7 +185,7 @@ fn after_authentication_from_must_be_the_account() {
     ] {
         let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
         server.feed_xml(&open_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
-        server.feed_xml(&plain("\0juliet\0r0m30myr0m30"));
+        server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
         let answer = server.feed_xml(&open_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
         assert_eq!(answer.contains("<bind "), allowed, "{answer}");
         assert_eq!(answer.ends_with(&stream_error("invalid-from")), !allowed, "{answer}");
@@ -197,7 +197,7 @@ fn plaintext_authentication_is_refused_when_tls_is_required() {
     // T7: no mechanism is offered or accepted before TLS.
     let mut server = Server::new(offer());
     assert!(!server.feed_xml(OPEN).contains("mechanism"));
-    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
     let scram = format!("<auth {SASL} mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>");
     assert_eq!(server.feed_xml(&scram), sasl_failure("encryption-required"));
 }
@@ -209,7 +209,7 @@ fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
     assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"), "{features}");
     assert!(features.contains("<mechanism>SCRAM-SHA-1</mechanism>"), "{features}");
     assert!(!features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
-    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn stream_management_is_refused_before_authentication() {
     for xml in ["<enable xmlns='urn:xmpp:sm:3'/>", "<resume xmlns='urn:xmpp:sm:3' previd='known' h='0'/>"] {
         assert_eq!(server.feed_xml(xml), management_failed("", "unexpected-request"), "{xml}");
     }
-    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
 }
 
 #[test]
@@ -287,7 +287,7 @@ fn only_a_bind_request_is_accepted_before_binding() {
         "<iq type='set' id='1'><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>",
         "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'/>",
     ] {
-        assert_eq!(authenticated(offer()).feed_xml(xml), stream_error("not-authorized"), "{xml}");
+        assert_eq!(authenticated_server(offer()).feed_xml(xml), stream_error("not-authorized"), "{xml}");
     }
 }
 
@@ -297,10 +297,10 @@ fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
     let resume =
         |previous: &str, handled: u32| format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>");
     assert_eq!(
-        authenticated(offer()).feed_xml(&resume("known", 3)),
+        authenticated_server(offer()).feed_xml(&resume("known", 3)),
         "<resumed xmlns='urn:xmpp:sm:3' previd='known' h='7'/>[established juliet@im.example.com/balcony]"
     );
-    let mut server = authenticated(offer());
+    let mut server = authenticated_server(offer());
     assert_eq!(server.feed_xml("<enable xmlns='urn:xmpp:sm:3'/>"), management_failed("", "unexpected-request"));
     assert_eq!(server.feed_xml(&resume("never heard of", 0)), management_failed("", "item-not-found"));
     assert_eq!(server.feed_xml(&resume("over", 0)), management_failed(" h='5'", "item-not-found"));
@@ -313,16 +313,16 @@ fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
             .feed_xml("<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
             .contains("[established")
     );
-    let ended = authenticated(offer()).feed_xml(&resume("known", 4));
+    let ended = authenticated_server(offer()).feed_xml(&resume("known", 4));
     assert!(ended.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='4' send-count='3'/>"), "{ended}");
 }
 
 #[test]
-fn a_stream_that_the_client_ends_is_closed() {
+fn server_closes_the_stream_after_the_clients_end_tag() {
     let mut server = Server::new(offer());
     server.feed_xml(OPEN);
     assert_eq!(server.feed_xml("</stream:stream>"), "</stream:stream>[close]");
-    assert_eq!(authenticated(offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
+    assert_eq!(authenticated_server(offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
 }
 
 #[test]
@@ -330,19 +330,19 @@ fn failed_authentications_are_answered_and_counted() {
     // RFC 6120 §6.4.5: the third failure closes the stream.
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
     server.feed_xml(OPEN);
-    assert_eq!(server.feed_xml(&plain("\0juliet\0wrong")), sasl_failure("not-authorized"));
-    assert_eq!(server.feed_xml(&plain("\0nobody\0wrong")), sasl_failure("not-authorized"));
-    let last = server.feed_xml(&plain("\0juliet\0wrong"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0wrong")), sasl_failure("not-authorized"));
+    assert_eq!(server.feed_xml(&plain_auth("\0nobody\0wrong")), sasl_failure("not-authorized"));
+    let last = server.feed_xml(&plain_auth("\0juliet\0wrong"));
     assert!(last.starts_with(&sasl_failure("not-authorized")) && last.contains("<policy-violation "), "{last}");
-    assert_eq!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")), "");
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), "");
 }
 
 #[test]
 fn client_may_retry_after_failed_authentication() {
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
     server.feed_xml(OPEN);
-    server.feed_xml(&plain("\0juliet\0wrong"));
-    assert!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
+    server.feed_xml(&plain_auth("\0juliet\0wrong"));
+    assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 }
 
 #[test]
@@ -352,7 +352,7 @@ fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
         (format!("<auth {SASL}>=</auth>"), "invalid-mechanism"),
         (format!("<auth {SASL} mechanism='SCRAM-SHA-1-PLUS'>=</auth>"), "invalid-mechanism"),
         (format!("<auth {SASL} mechanism='PLAIN'>A B</auth>"), "incorrect-encoding"),
-        (plain("romeo\0juliet\0r0m30myr0m30"), "invalid-authzid"),
+        (plain_auth("romeo\0juliet\0r0m30myr0m30"), "invalid-authzid"),
     ] {
         let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
         server.feed_xml(OPEN);
@@ -384,7 +384,7 @@ fn server_generates_a_resource_if_none_is_requested() {
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>",
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource/></bind>",
     ] {
-        let mut server = authenticated(offer());
+        let mut server = authenticated_server(offer());
         server.feed_xml(&format!("<iq type='set' id='1'>{bind}</iq>"));
         assert_eq!(server.established.as_deref(), Some("juliet@im.example.com/made-here"));
     }
@@ -397,7 +397,7 @@ fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
             "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind></iq>"
         )
     };
-    let mut server = authenticated(offer());
+    let mut server = authenticated_server(offer());
     let answer = server.feed_xml(&bind("tab&#9;bed"));
     assert!(answer.starts_with("<iq type='error' id='1'>"), "{answer}");
     assert!(answer.contains("<error type='modify'><bad-request "), "{answer}");
@@ -417,7 +417,7 @@ fn registration_is_served_where_it_is_offered() {
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
     assert!(server.feed_xml(OPEN).contains("<register xmlns='http://jabber.org/features/iq-register'/>"));
     assert_eq!(server.feed_xml(query), "[register]<iq type='result' id='r1'/>");
-    assert!(server.feed_xml(&plain("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
+    assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 
     let mut server = Server::new(registering());
     assert!(!server.feed_xml(OPEN).contains("iq-register"));
@@ -425,8 +425,8 @@ fn registration_is_served_where_it_is_offered() {
 
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
     server.feed_xml(OPEN);
-    let elsewhere = "<iq type='get' id='r1' to='example.org'><query xmlns='jabber:iq:register'/></iq>";
-    assert_eq!(server.feed_xml(elsewhere), stream_error("not-authorized"));
+    let query_to_other_domain = "<iq type='get' id='r1' to='example.org'><query xmlns='jabber:iq:register'/></iq>";
+    assert_eq!(server.feed_xml(query_to_other_domain), stream_error("not-authorized"));
 }
 
 #[test]
@@ -436,18 +436,18 @@ fn the_driver_ends_a_stream_with_an_error_in_any_phase() {
         Server::new(offer()).handle_event(shutdown()),
         header("im.example.com") + &stream_error("system-shutdown")
     );
-    assert_eq!(authenticated(offer()).handle_event(shutdown()), stream_error("system-shutdown"));
+    assert_eq!(authenticated_server(offer()).handle_event(shutdown()), stream_error("system-shutdown"));
 }
 
 proptest! {
     #[test]
     fn arbitrary_element_order_never_panics_or_bypasses_authentication(
-        said in prop::collection::vec(prop::sample::select(fragments()), 0..12),
-        secured in any::<bool>(),
+        client_fragments in prop::collection::vec(prop::sample::select(fragments()), 0..12),
+        is_tls in any::<bool>(),
     ) {
-        let offer = Offer { registration: true, require_tls: secured, ..offer() };
-        let mut server = if secured { Server::with_direct_tls(offer, bindings()) } else { Server::new(offer) };
-        let sent: String = said.iter().map(|xml| server.feed_xml(xml)).collect();
+        let offer = Offer { registration: true, require_tls: is_tls, ..offer() };
+        let mut server = if is_tls { Server::with_direct_tls(offer, bindings()) } else { Server::new(offer) };
+        let sent: String = client_fragments.iter().map(|xml| server.feed_xml(xml)).collect();
         prop_assert_eq!(&server.established, &None);
         prop_assert!(sent.matches("[close]").count() <= 1, "{}", sent);
     }
@@ -462,7 +462,7 @@ fn fragments() -> Vec<String> {
         .into_iter()
         .map(str::to_owned)
         .chain([
-            plain("\0juliet\0wrong"),
+            plain_auth("\0juliet\0wrong"),
             format!("<auth {SASL} mechanism='SCRAM-SHA-1'>{scram}</auth>"),
             format!("<auth {SASL} mechanism='SCRAM-SHA-1'/>"),
             format!("<response {SASL}>{scram}</response>"),

@@ -1,6 +1,6 @@
 //! Tests the scanner against hostile input: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to its caller.
 
-use super::{HEADER, error, error_in_stream, error_with_limits, items, scan};
+use super::{HEADER, scan_error, error_in_stream, error_with_limits, items, scan};
 use crate::StreamError;
 use crate::scan::{Item, Limits, ScanError};
 use crate::stream_error::StreamCondition;
@@ -20,7 +20,7 @@ fn assert_refused<T: AsRef<[u8]> + std::fmt::Debug>(expected: StreamCondition, t
 use StreamCondition::{BadFormat, NotWellFormed, PolicyViolation, RestrictedXml, UnsupportedEncoding};
 
 #[test]
-fn check_1_no_declarations_instructions_or_comments() {
+fn dtds_processing_instructions_and_comments_are_refused() {
     assert_refused(
         RestrictedXml,
         [
@@ -45,13 +45,13 @@ fn check_1_no_declarations_instructions_or_comments() {
         "<?xml-stylesheet href='x'?>",
         "<?xml version='1.0'?><?xml version='1.0'?>",
     ] {
-        let error = StreamError::from(error(format!("{prolog}{HEADER}").as_bytes()));
+        let error = StreamError::from(scan_error(format!("{prolog}{HEADER}").as_bytes()));
         assert_eq!(error.condition, RestrictedXml, "{prolog}");
     }
 }
 
 #[test]
-fn check_2_illegal_xml_characters_are_refused() {
+fn illegal_xml_characters_are_refused() {
     for bad in ["\u{0}", "\u{1}", "\u{8}", "\u{b}", "\u{c}", "\u{1f}", "\u{fffe}", "\u{ffff}"] {
         assert_refused(
             NotWellFormed,
@@ -67,7 +67,7 @@ fn check_2_illegal_xml_characters_are_refused() {
 }
 
 #[test]
-fn check_3_references_to_illegal_characters_are_refused() {
+fn references_to_illegal_characters_are_refused() {
     for bad in ["&#0;", "&#1;", "&#x1F;", "&#xD800;", "&#xFFFE;", "&#65535;", "&#x110000;", "&#99999999999999;"] {
         assert_refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
@@ -75,7 +75,7 @@ fn check_3_references_to_illegal_characters_are_refused() {
 }
 
 #[test]
-fn check_4_only_predefined_entities_are_accepted() {
+fn only_predefined_entities_are_accepted() {
     for bad in ["&lol;", "&nbsp;", "&LT;", "&a:b;", "&xml;"] {
         assert_refused(
             RestrictedXml,
@@ -90,7 +90,7 @@ fn check_4_only_predefined_entities_are_accepted() {
 }
 
 #[test]
-fn check_5_no_end_of_cdata_in_text() {
+fn cdata_terminator_in_text_is_refused() {
     assert_refused(
         NotWellFormed,
         ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"],
@@ -99,7 +99,7 @@ fn check_5_no_end_of_cdata_in_text() {
 }
 
 #[test]
-fn checks_6_and_7_attributes_are_quoted_and_spaced_and_hold_no_markup() {
+fn malformed_attributes_are_refused() {
     assert_refused(
         NotWellFormed,
         [
@@ -121,7 +121,7 @@ fn checks_6_and_7_attributes_are_quoted_and_spaced_and_hold_no_markup() {
 }
 
 #[test]
-fn checks_8_and_9_invalid_xml_names_are_refused() {
+fn invalid_xml_names_are_refused() {
     for bad in ["1a", "a$b", "-a", ".a", "a:b:c", "a:", ":a", "a:1b", "\u{b7}a", "a\u{d7}", "\u{2190}", "a;", "a&amp;"]
     {
         assert_refused(NotWellFormed, [format!("<message><{bad}/></message>"), format!("<message {bad}='x'/>")]);
@@ -131,7 +131,7 @@ fn checks_8_and_9_invalid_xml_names_are_refused() {
 }
 
 #[test]
-fn check_10_prefixes_are_declared() {
+fn undeclared_prefixes_are_refused() {
     assert_refused(
         NotWellFormed,
         [
@@ -145,7 +145,7 @@ fn check_10_prefixes_are_declared() {
 }
 
 #[test]
-fn check_11_attributes_differ_by_their_expanded_names() {
+fn attributes_with_the_same_expanded_name_are_refused() {
     assert_refused(
         NotWellFormed,
         [
@@ -158,7 +158,7 @@ fn check_11_attributes_differ_by_their_expanded_names() {
 }
 
 #[test]
-fn check_12_illegal_namespace_declarations_are_refused() {
+fn illegal_namespace_declarations_are_refused() {
     assert_refused(
         NotWellFormed,
         [
@@ -177,7 +177,7 @@ fn check_12_illegal_namespace_declarations_are_refused() {
 }
 
 #[test]
-fn check_13_only_xml_1_0_in_utf_8() {
+fn only_xml_1_0_in_utf_8_is_accepted() {
     let with = |declaration: &str| HEADER.replace("<?xml version='1.0'?>", declaration);
     for (declaration, expected) in [
         ("<?xml version='1.1'?>", NotWellFormed),
@@ -190,10 +190,10 @@ fn check_13_only_xml_1_0_in_utf_8() {
         ("\u{feff}", NotWellFormed),
         ("GET / HTTP/1.1\r\n", NotWellFormed),
     ] {
-        assert_eq!(StreamError::from(error(with(declaration).as_bytes())).condition, expected, "{declaration}");
+        assert_eq!(StreamError::from(scan_error(with(declaration).as_bytes())).condition, expected, "{declaration}");
     }
     let endless = format!("<?xml version='1.0'{}", " ".repeat(10_000));
-    assert_eq!(StreamError::from(error(endless.as_bytes())).condition, PolicyViolation);
+    assert_eq!(StreamError::from(scan_error(endless.as_bytes())).condition, PolicyViolation);
     for declaration in
         ["", " \n", "<?xml version='1.0'?>\n", "<?xml version = \"1.0\" encoding='utf-8' standalone='yes' ?>"]
     {
@@ -202,7 +202,7 @@ fn check_13_only_xml_1_0_in_utf_8() {
         assert!(matches!(items.as_slice(), [Item::Open(_)]));
     }
     let latin = HEADER.as_bytes().iter().copied().chain(*b"<message>\xE9</message>").collect::<Vec<_>>();
-    assert_eq!(StreamError::from(error(&latin)).condition, UnsupportedEncoding);
+    assert_eq!(StreamError::from(scan_error(&latin)).condition, UnsupportedEncoding);
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn invalid_utf_8_is_refused_in_every_position() {
 }
 
 #[test]
-fn check_14_data_after_stream_end_and_mismatched_end_tags_are_refused() {
+fn data_after_stream_end_and_mismatched_end_tags_are_refused() {
     assert_refused(
         NotWellFormed,
         ["</stream:stream><message/>", "</stream:stream>x", "</stream:stream></stream:stream>"],
@@ -235,7 +235,7 @@ fn check_14_data_after_stream_end_and_mismatched_end_tags_are_refused() {
 }
 
 #[test]
-fn check_15_exceeding_a_limit_ends_the_stream() {
+fn exceeding_an_xml_limit_ends_the_stream() {
     let attributes = |count: usize| (0..count).map(|at| format!(" a{at}=''")).collect::<String>();
     let declarations = |count: usize| (0..count).map(|at| format!(" xmlns:a{at}='u'")).collect::<String>();
     let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
@@ -306,7 +306,7 @@ fn new_limits_apply_from_the_next_element() {
 }
 
 #[test]
-fn check_16_only_whitespace_is_allowed_between_stanzas() {
+fn only_whitespace_is_allowed_between_stanzas() {
     assert_refused(BadFormat, ["x", "<message/>x", "<![CDATA[ ]]>", "\u{a0}"]);
     assert_eq!(items(" <message/>\r\n\t<message/> ").len(), 2);
 }

@@ -37,7 +37,7 @@ fn items(text: &str) -> Vec<Item> {
 }
 
 /// The error that `bytes` causes. Asserts that it is the same in one chunk and byte by byte.
-fn error(bytes: &[u8]) -> ScanError {
+fn scan_error(bytes: &[u8]) -> ScanError {
     error_with_limits(Limits::AUTHENTICATED, bytes)
 }
 
@@ -45,13 +45,13 @@ fn error_with_limits(limits: Limits, bytes: &[u8]) -> ScanError {
     let (items, whole) = scan(limits, [bytes]);
     let (same_items, bytewise) = scan(limits, bytes.chunks(1));
     assert_eq!(items, same_items);
-    let shown = String::from_utf8_lossy(bytes);
-    let whole = whole.err().unwrap_or_else(|| panic!("accepted: {shown}"));
-    assert_eq!(Some(whole), bytewise.err(), "{shown}");
+    let input_text = String::from_utf8_lossy(bytes);
+    let whole = whole.err().unwrap_or_else(|| panic!("accepted: {input_text}"));
+    assert_eq!(Some(whole), bytewise.err(), "{input_text}");
     whole
 }
 
 /// The error that `text` causes when scanned after [`HEADER`].
 fn error_in_stream(text: impl AsRef<[u8]>) -> ScanError {
-    error(&[HEADER.as_bytes(), text.as_ref()].concat())
+    scan_error(&[HEADER.as_bytes(), text.as_ref()].concat())
 }

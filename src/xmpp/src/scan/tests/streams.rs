@@ -1,6 +1,6 @@
 //! Tests the scanner on complete streams (RFC 6120 §4, §9).
 
-use super::{HEADER, error, error_in_stream, items, scan};
+use super::{HEADER, scan_error, error_in_stream, items, scan};
 use crate::envelope::{Flags, IqType, MessageType, Name, StanzaType};
 use crate::scan::{Item, Limits, ScanError, Scanner, StreamHeader};
 use crate::stanza_error::Condition;
@@ -141,7 +141,7 @@ fn prefixed_and_prefix_free_streams_parse_and_the_header_is_validated() {
             ScanError::BadFormat("the first element is not <stream:stream>"),
         ),
     ] {
-        assert_eq!(error(header.as_bytes()), expected, "{header}");
+        assert_eq!(scan_error(header.as_bytes()), expected, "{header}");
     }
 }
 
