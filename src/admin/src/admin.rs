@@ -136,7 +136,7 @@ impl Admin {
 
     /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
     pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
-        match self.run_account_action(to, AccountAction::Ask { is_set, payload }).await {
+        match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
             Ok(Outcome::Answered(answer)) => Ok(answer),
             Ok(Outcome::Done) => Ok(Element::new("", "empty")),
             Err(error) if error.kind == ErrorKind::NotFound => Err(missing(format!("such item at {to}"))),

@@ -98,9 +98,9 @@ impl Administration for Service {
                 "session.close"
             }
             AccountAction::Trace { .. } => "trace",
-            AccountAction::Ask { is_set: false, .. } => return self.0.backend.administer(command).await,
+            AccountAction::SendIq { is_set: false, .. } => return self.0.backend.administer(command).await,
             // Only an older `vesta ctl` sends this action.
-            AccountAction::Ask { payload, .. } => {
+            AccountAction::SendIq { payload, .. } => {
                 input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&without_text(payload).to_bytes("")) });
                 "service.request"
             }

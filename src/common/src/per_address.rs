@@ -52,7 +52,7 @@ impl PerAddress {
         wait_max: Duration,
         now: Instant,
     ) -> Result<Duration, Refusal> {
-        let (rate, address) = (self.rate, self.address(network, now));
+        let (rate, address) = (self.rate, self.state_of(network, now));
         if address.connections >= connections_max {
             return Err(Refusal::Connections);
         }
@@ -68,7 +68,7 @@ impl PerAddress {
     /// # Errors
     /// The address has `connections_max` connections already.
     pub fn occupy(&mut self, network: IpAddr, connections_max: u32, now: Instant) -> Result<(), Refusal> {
-        let address = self.address(network, now);
+        let address = self.state_of(network, now);
         if address.connections >= connections_max {
             return Err(Refusal::Connections);
         }
@@ -86,7 +86,7 @@ impl PerAddress {
     /// Counts an expensive request against the address's rate limit. Returns `false` if the limit is exceeded.
     pub fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
         let rate = self.rate;
-        self.address(network, now).bucket.try_take(rate, now)
+        self.state_of(network, now).bucket.try_take(rate, now)
     }
 
     /// Each known address with the number of its connections.
@@ -94,7 +94,7 @@ impl PerAddress {
         self.addresses.iter().map(|(network, address)| (*network, address.connections))
     }
 
-    fn address(&mut self, network: IpAddr, now: Instant) -> &mut AddressState {
+    fn state_of(&mut self, network: IpAddr, now: Instant) -> &mut AddressState {
         let rate = self.rate;
         if self.addresses.len() >= self.cleanup_threshold {
             self.addresses.retain(|_, address| address.connections > 0 || !address.bucket.is_full(rate, now));

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_greedy_party_leaves_something_for_the_next() {
+    fn party_that_takes_its_whole_share_leaves_capacity_for_others() {
         let pool = Pool::new(Budget { capacity: 64, share: 32 });
         let take_all = |party| Vec::from_iter(std::iter::from_fn(|| pool.try_take(Some(party), 1)));
         let permits = ['a', 'b', 'c', 'd'].map(take_all);

@@ -37,8 +37,8 @@ impl From<Written> for String {
     }
 }
 
-const PERIODS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
-const SIZES: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
+const DURATION_UNITS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
+const SIZE_UNITS: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
 /// Formats `number` in the largest unit that divides it evenly.
 fn format(number: u64, units: &[(&str, u64)]) -> String {
@@ -76,7 +76,7 @@ impl TryFrom<Written> for Period {
 
 impl From<Period> for String {
     fn from(period: Period) -> String {
-        format(period.0.as_millis() as u64, PERIODS)
+        format(period.0.as_millis() as u64, DURATION_UNITS)
     }
 }
 
@@ -103,7 +103,7 @@ impl TryFrom<Written> for Size {
 
 impl From<Size> for String {
     fn from(size: Size) -> String {
-        format(size.0, SIZES)
+        format(size.0, SIZE_UNITS)
     }
 }
 

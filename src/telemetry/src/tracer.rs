@@ -13,7 +13,7 @@ use crate::{FinishedSpan, Sampling, Span, Trace, Value, now};
 
 /// How many accounts can be traced at a time. Beyond that, the account whose tracing expires first is evicted.
 pub const TRACED_ACCOUNTS_MAX: usize = 16;
-const SECOND: u64 = 1_000_000;
+const MICROS_PER_SECOND: u64 = 1_000_000;
 
 static TRACER: OnceLock<Tracer> = OnceLock::new();
 
@@ -78,7 +78,7 @@ impl Tracer {
     }
 
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        match random <= self.threshold && self.sampled_limit.admit(now, self.config.per_second) {
+        match random <= self.threshold && self.sampled_limit.try_acquire(now, self.config.per_second) {
             true => Sampling::Ratio,
             false => Sampling::No,
         }
@@ -96,7 +96,7 @@ impl Tracer {
     pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
         now < self.latest_expiry.load(Ordering::Relaxed)
             && self.traced_accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
-            && self.on_demand_limit.admit(now, self.config.per_second)
+            && self.on_demand_limit.try_acquire(now, self.config.per_second)
     }
 
     /// Whether a trace of this age is exported.
@@ -117,8 +117,8 @@ impl Tracer {
         let reason = match trace.sampling {
             Sampling::Ratio => "ratio",
             Sampling::OnDemand => "on_demand",
-            Sampling::No if is_slow && self.slow_limit.admit(end, per_second) => "slow",
-            Sampling::No if error.is_some() && self.failed_limit.admit(end, per_second) => {
+            Sampling::No if is_slow && self.slow_limit.try_acquire(end, per_second) => "slow",
+            Sampling::No if error.is_some() && self.failed_limit.try_acquire(end, per_second) => {
                 // Attach the span to the root. The spans in between do not see the failure and are not exported, but the root is.
                 parent = parent.map(|_| 0);
                 "failed"
@@ -143,18 +143,18 @@ impl Tracer {
 struct RateLimit(AtomicU64);
 
 impl RateLimit {
-    fn next(state: u64, now: u64, limit: u32) -> Option<u64> {
-        let second = (now / SECOND) << 32;
+    fn next_state(state: u64, now: u64, limit: u32) -> Option<u64> {
+        let second = (now / MICROS_PER_SECOND) << 32;
         let count = if state & !u64::from(u32::MAX) == second { state as u32 } else { 0 };
         (count < limit).then(|| second | u64::from(count + 1))
     }
 
-    fn admit(&self, now: u64, limit: u32) -> bool {
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next(state, now, limit)).is_ok()
+    fn try_acquire(&self, now: u64, limit: u32) -> bool {
+        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |state| Self::next_state(state, now, limit)).is_ok()
     }
 
     fn has_capacity(&self, now: u64, limit: u32) -> bool {
-        Self::next(self.0.load(Ordering::Relaxed), now, limit).is_some()
+        Self::next_state(self.0.load(Ordering::Relaxed), now, limit).is_some()
     }
 }
 
@@ -166,7 +166,7 @@ mod tests {
 
     use super::*;
 
-    const START: u64 = 1_800_000_000 * SECOND;
+    const START: u64 = 1_800_000_000 * MICROS_PER_SECOND;
     const TRACE: Trace = Trace { start: START, random: 77, span: 5, sampling: Sampling::No };
     const CHILD: Span = Span { trace: TRACE, parent: Some(3), start: START };
 
@@ -183,14 +183,14 @@ mod tests {
         let (tracer, _) = recording_tracer(0.25);
         assert_eq!(tracer.sample(u64::MAX / 3, START), Sampling::No);
         let sampled = |now| (0..10).filter(|_| tracer.sample(u64::MAX / 5, now) == Sampling::Ratio).count();
-        assert_eq!([sampled(START), sampled(START + 1), sampled(START + SECOND)], [3, 0, 3]);
+        assert_eq!([sampled(START), sampled(START + 1), sampled(START + MICROS_PER_SECOND)], [3, 0, 3]);
     }
 
     #[test]
     fn unsampled_span_is_exported_only_if_slow_or_failed() {
         let (tracer, spans) = recording_tracer(0.0);
-        tracer.finish(CHILD, START + SECOND - 1, ("fast", None), &[]);
-        tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
+        tracer.finish(CHILD, START + MICROS_PER_SECOND - 1, ("fast", None), &[]);
+        tracer.finish(CHILD, START + MICROS_PER_SECOND, ("slow", None), &[]);
         tracer.finish(CHILD, START + 1, ("failed", Some("gone")), &[]);
         let seen: Vec<_> = spans.lock().iter().map(|span| (span.name, span.attributes[0].1, span.parent_id)).collect();
         let (parent, root) = (Some(TRACE.span_id(3)), Some(TRACE.span_id(0)));
@@ -198,11 +198,11 @@ mod tests {
     }
 
     #[test]
-    fn flood_of_failures_is_limited_and_leaves_room_for_slow_spans() {
+    fn rate_limit_on_failed_spans_does_not_affect_slow_spans() {
         let (tracer, spans) = recording_tracer(0.0);
-        let recent = Span { trace: Trace { start: START + SECOND, ..TRACE }, ..CHILD };
-        (0..100).for_each(|_| tracer.finish(recent, START + SECOND, ("failed", Some("gone")), &[]));
-        tracer.finish(CHILD, START + SECOND, ("slow", None), &[]);
+        let recent = Span { trace: Trace { start: START + MICROS_PER_SECOND, ..TRACE }, ..CHILD };
+        (0..100).for_each(|_| tracer.finish(recent, START + MICROS_PER_SECOND, ("failed", Some("gone")), &[]));
+        tracer.finish(CHILD, START + MICROS_PER_SECOND, ("slow", None), &[]);
         assert_eq!(
             spans.lock().iter().map(|span| span.name).collect::<Vec<_>>(),
             ["failed", "failed", "failed", "slow"]
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn account_is_traced_until_its_time_ends_or_others_displace_it() {
+    fn account_is_traced_until_it_expires_or_is_evicted() {
         let (tracer, _) = recording_tracer(0.0);
         tracer.trace_until("romeo@example.com", START + 10);
         assert!(tracer.is_traced("romeo@example.com", START));

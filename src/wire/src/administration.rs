@@ -39,7 +39,7 @@ pub enum AccountAction {
         resource: Option<String>,
     },
     /// Send an IQ from a service's own address to one of its entities, such as a room.
-    Ask {
+    SendIq {
         /// Whether the IQ has type `set` rather than `get`.
         is_set: bool,
         /// The IQ's payload.
@@ -60,7 +60,7 @@ impl AccountAction {
             AccountAction::SetPassword { .. } => "set a password",
             AccountAction::Remove => "remove an account",
             AccountAction::CloseSessions { .. } => "close sessions",
-            AccountAction::Ask { .. } => "ask a service",
+            AccountAction::SendIq { .. } => "ask a service",
             AccountAction::Trace { .. } => "trace an account",
         }
     }

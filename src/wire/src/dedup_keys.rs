@@ -143,10 +143,10 @@ mod tests {
         /// The match must be exact, because a false positive would drop a message as a duplicate.
         #[test]
         fn deduplication_matches_exactly_the_keys_seen_within_the_window(received in vec(1..4 * WINDOW_SIZE, 1..60)) {
-            let keys_of = |some: &[u64]| some.iter().map(|sequence| key_from(7, *sequence)).collect::<DedupKeys>();
+            let keys_for_sequences = |sequences: &[u64]| sequences.iter().map(|sequence| key_from(7, *sequence)).collect::<DedupKeys>();
             let (first, second) = received.split_at(received.len() / 2);
-            let mut keys = keys_of(first);
-            keys.merge(keys_of(second));
+            let mut keys = keys_for_sequences(first);
+            keys.merge(keys_for_sequences(second));
             keys.forget(key_from(7, received[0]));
             let newest = received.iter().copied().max().unwrap_or_default();
             for sequence in 0..5 * WINDOW_SIZE {

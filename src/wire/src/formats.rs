@@ -25,15 +25,15 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
     assert!(current.exists(), "{} is missing: {REMEDY}", current.display());
     for file in recorded_files(folder, name) {
         let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("the file is readable"));
-        let now = read(&bytes);
+        let current_meaning = read(&bytes);
         if should_update {
-            write_records(&file, &bytes, &now);
+            write_records(&file, &bytes, &current_meaning);
             continue;
         }
-        for (now, before) in now.iter().zip(&meanings) {
-            assert_eq!(now, before, "{} decodes differently in this version: {REMEDY}", file.display());
+        for (current_meaning, recorded_meaning) in current_meaning.iter().zip(&meanings) {
+            assert_eq!(current_meaning, recorded_meaning, "{} decodes differently in this version: {REMEDY}", file.display());
         }
-        assert_eq!(now.len(), meanings.len(), "{}", file.display());
+        assert_eq!(current_meaning.len(), meanings.len(), "{}", file.display());
         assert!(file != current || bytes == written, "{} differs from this version's encoding: {REMEDY}", file.display());
     }
 }

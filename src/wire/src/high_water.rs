@@ -142,16 +142,16 @@ impl ReceivedMessages {
 
     /// Merges `others` into this set. This set's entries count as having arrived later.
     pub fn merge(&mut self, others: &Self) {
-        let joined = Self::new(self.up_to().max(others.up_to()), others.newer_ids().chain(self.newer_ids()));
-        let joined = joined.with_offline_ids(others.offline_ids().chain(self.offline_ids()));
-        *self = joined.with_unstored(others.unstored().clone()).with_unstored(self.unstored().clone());
+        let merged = Self::new(self.up_to().max(others.up_to()), others.newer_ids().chain(self.newer_ids()));
+        let merged = merged.with_offline_ids(others.offline_ids().chain(self.offline_ids()));
+        *self = merged.with_unstored(others.unstored().clone()).with_unstored(self.unstored().clone());
     }
 
     /// Returns a copy without the ids in `excluded`, and without the keys of messages that are not stored.
-    pub fn without(&self, excluded: &[u64]) -> Self {
-        let least = excluded.iter().min().map_or(u64::MAX, |least| least - 1);
+    pub fn without_ids(&self, excluded: &[u64]) -> Self {
+        let up_to_limit = excluded.iter().min().map_or(u64::MAX, |up_to_limit| up_to_limit - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
-        Self::new(self.up_to().min(least), self.newer_ids().filter(is_kept))
+        Self::new(self.up_to().min(up_to_limit), self.newer_ids().filter(is_kept))
             .with_offline_ids(self.offline_ids().filter(is_kept))
     }
 }
@@ -200,11 +200,11 @@ impl HighWaterMarks {
             last.stored_id = last.stored_id.max(entry.stored_id);
             return;
         }
-        let before = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
+        let previous = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
         if self.0.len() == ROOMS_MAX {
             self.0.remove(0);
         }
-        let stored_id = before.map_or(0, |before| before.stored_id).max(entry.stored_id);
+        let stored_id = previous.map_or(0, |previous| previous.stored_id).max(entry.stored_id);
         self.0.push(BroadcastEntry { stored_id, ..entry });
     }
 
@@ -216,7 +216,7 @@ impl HighWaterMarks {
 
     /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
     /// has already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
-    pub fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
+    pub fn is_stale(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         let known = self.0.iter().rev().find(|it| it.source == entry.source);
         !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
     }
@@ -241,33 +241,33 @@ mod tests {
                 && !received.contains(50)
         );
         assert_eq!(received.newer_ids().collect::<Vec<_>>(), [10, 30, 40]);
-        assert_eq!(received.without(&[30]), ReceivedMessages::new(0, [10, 40]));
+        assert_eq!(received.without_ids(&[30]), ReceivedMessages::new(0, [10, 40]));
         let many = 100..100 + NEWEST_IDS_MAX as u64;
         many.clone().for_each(|id| received.record_id(id));
         assert_eq!(received, ReceivedMessages::new(40, many), "the oldest ids are folded into `up_to`");
         assert!(received.contains(20) && !received.contains_explicitly(20) && received.contains_explicitly(100));
-        assert_eq!(received.without(&[35, 101]).up_to(), 34);
-        let mut joined = ReceivedMessages::new(7, [9, 120]);
-        joined.merge(&ReceivedMessages::new(8, [10, 110]));
-        assert_eq!(joined, ReceivedMessages::new(8, [9, 10, 110, 120]));
+        assert_eq!(received.without_ids(&[35, 101]).up_to(), 34);
+        let mut merged = ReceivedMessages::new(7, [9, 120]);
+        merged.merge(&ReceivedMessages::new(8, [10, 110]));
+        assert_eq!(merged, ReceivedMessages::new(8, [9, 10, 110, 120]));
     }
 
     /// P2: offline messages are older than the messages received since, but are still recognized.
     #[test]
     fn offline_message_ids_are_not_evicted_by_newer_messages() {
         let stanza =
-            |logged, flags| Envelope { logged, flags, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+            |stored_id, flags| Envelope { logged: stored_id, flags, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
         let mut received = ReceivedMessages::default();
-        let (offline_ids, since) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWEST_IDS_MAX as u64);
+        let (offline_ids, later_ids) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWEST_IDS_MAX as u64);
         offline_ids.clone().for_each(|id| received.record_stanza(&stanza(id, Flags::DELAY)));
-        since.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
+        later_ids.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
         assert!(offline_ids.clone().all(|id| received.contains_explicitly(id)) && !received.contains_explicitly(1_000));
         received.record_stanza(&stanza(500, Flags::DELAY));
         assert!(
             !received.contains_explicitly(1) && received.contains_explicitly(2) && received.contains_explicitly(500)
         );
         assert_eq!(
-            received.without(&[500, 7]).offline_ids().collect::<Vec<_>>(),
+            received.without_ids(&[500, 7]).offline_ids().collect::<Vec<_>>(),
             (2..7).chain(8..=32).collect::<Vec<_>>()
         );
         let mut later = ReceivedMessages::default().with_offline_ids([500, 600]);

@@ -22,7 +22,7 @@ pub fn register(registry: &mut Registry) {
     registry.register("bytes", "Size of the frames sent to other nodes", SENT.bytes.clone());
 }
 
-pub(crate) fn batch_sent(frames: usize, bytes: usize) {
+pub(crate) fn record_sent_batch(frames: usize, bytes: usize) {
     SENT.batches.inc();
     SENT.frames.inc_by(frames as u64);
     SENT.bytes.inc_by(bytes as u64);

@@ -61,13 +61,13 @@ impl RouterCore {
         command: AccountCommand,
     ) -> Result<Outcome, AdministrationError> {
         let AccountCommand { account, action } = command;
-        let is_iq_request = matches!(action, AccountAction::Ask { .. });
+        let is_iq_request = matches!(action, AccountAction::SendIq { .. });
         let command = match action {
             AccountAction::Create { password } => AdminCommand::Create { password },
             AccountAction::SetPassword { password } => AdminCommand::SetPassword { password },
             AccountAction::Remove => AdminCommand::Remove,
             AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
-            AccountAction::Ask { is_set, payload } => AdminCommand::Ask { is_set, payload },
+            AccountAction::SendIq { is_set, payload } => AdminCommand::Ask { is_set, payload },
             AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
         };
         let is_served = self.engine().routes().is_host(account.domain())

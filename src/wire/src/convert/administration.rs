@@ -25,7 +25,7 @@ impl From<AccountCommand> for proto::AccountCommand {
             AccountAction::CloseSessions { resource } => {
                 Action::CloseSessions(account_command::CloseSessions { resource })
             }
-            AccountAction::Ask { is_set, payload } => {
+            AccountAction::SendIq { is_set, payload } => {
                 Action::Ask(account_command::Ask { is_set, payload: payload.to_bytes("") })
             }
             AccountAction::Trace { seconds } => Action::Trace(account_command::TraceAll { seconds }),
@@ -46,7 +46,7 @@ impl TryFrom<proto::AccountCommand> for AccountCommand {
             Action::CloseSessions(close) => AccountAction::CloseSessions { resource: close.resource },
             Action::Ask(ask) => {
                 let payload = Element::parse(&ask.payload).map_err(|_| Malformed("command.ask.payload"))?;
-                AccountAction::Ask { is_set: ask.is_set, payload }
+                AccountAction::SendIq { is_set: ask.is_set, payload }
             }
         };
         Ok(Self { account: bare_jid(&command.account, "command.account")?, action })

@@ -8,7 +8,7 @@ use crate::proto::{from_owner, to_owner};
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
 
 /// Maximum number of requests that one `Done` frame acknowledges.
-const DONE_MAX: u32 = 65_536;
+const REQUESTS_PER_DONE_MAX: u32 = 65_536;
 
 impl From<IngressId> for proto::IngressId {
     fn from(ingress: IngressId) -> Self {
@@ -108,7 +108,7 @@ impl TryFrom<proto::FromOwner> for FromOwner {
         use from_owner::Frame;
         Ok(match frame.frame.ok_or(Malformed("from_owner.frame"))? {
             Frame::Done(from_owner::Done { number, more }) => {
-                let last = number.checked_add(more.into()).filter(|_| more < DONE_MAX).ok_or(Malformed("done.more"))?;
+                let last = number.checked_add(more.into()).filter(|_| more < REQUESTS_PER_DONE_MAX).ok_or(Malformed("done.more"))?;
                 FromOwner::Done { numbers: number..=last }
             }
             Frame::NotLeader(refused) => {

@@ -23,7 +23,7 @@ use tonic::Status;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub(crate) use administration::{session_records, user_records};
-pub(crate) use raft::{snapshot_from_parts, snapshot_header};
+pub(crate) use raft::{snapshot_from_parts, split_snapshot};
 pub(crate) use stanza::WireEnvelope;
 
 use crate::link::LinkError;
@@ -35,7 +35,7 @@ pub struct Malformed(pub &'static str);
 
 impl Malformed {
     /// Converts a malformed response from `address` into the error of that call.
-    pub(crate) fn into_refusal(self, address: &str) -> LinkError {
+    pub(crate) fn into_link_error(self, address: &str) -> LinkError {
         LinkError::Refused { address: address.to_owned(), reason: self.to_string() }
     }
 }

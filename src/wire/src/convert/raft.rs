@@ -226,7 +226,7 @@ impl TryFrom<proto::VoteReply> for VoteReply {
 }
 
 /// Splits a snapshot into its header and its state.
-pub(crate) fn snapshot_header(snapshot: SnapshotRequest) -> (snapshot_part::Header, Bytes) {
+pub(crate) fn split_snapshot(snapshot: SnapshotRequest) -> (snapshot_part::Header, Bytes) {
     let header = snapshot_part::Header {
         group: snapshot.receiver.group.0,
         receiver: snapshot.receiver.node.0,

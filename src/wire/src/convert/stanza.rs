@@ -77,7 +77,7 @@ impl WireEnvelope {
     }
 
     /// Whether both point to the same envelope.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_allocation(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.envelope, &other.envelope)
     }
 

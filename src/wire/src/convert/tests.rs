@@ -39,9 +39,9 @@ where
 {
     let sent: P = value.clone().into();
     let received = P::decode(sent.encode_to_vec().as_slice()).expect("the encoded message decodes");
-    let back = T::try_from(received).expect("the decoded message is well-formed");
-    assert_eq!(format!("{back:?}"), format!("{value:?}"));
-    assert!(back.into() == sent, "a secret was lost");
+    let decoded = T::try_from(received).expect("the decoded message is well-formed");
+    assert_eq!(format!("{decoded:?}"), format!("{value:?}"));
+    assert!(decoded.into() == sent, "a secret was lost");
 }
 
 fn jid() -> impl Strategy<Value = Jid> {
@@ -201,7 +201,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
             stanza: Arc::new(stanza)
         }),
         (session(), full_jid(), any::<u64>(), any::<(u64, u64, u64, u64)>(), vec(any::<(u64, u64)>(), 0..3)).prop_map(
-            |((session, epoch, received), jid, stream, (term, accepted, delivered, logged), heard)| {
+            |((session, epoch, received), jid, stream, (term, accepted, delivered, logged), room_marks)| {
                 ToRouter::Announce {
                     term: Term(term),
                     session,
@@ -216,7 +216,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                         .with_offline_ids([logged / 3])
                         .with_unstored([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
                     high_water_marks: HighWaterMarks(
-                        heard.into_iter().map(|(room, stored_id)| BroadcastEntry { source: room, stored_id }).collect(),
+                        room_marks.into_iter().map(|(room, stored_id)| BroadcastEntry { source: room, stored_id }).collect(),
                     ),
                 }
             }
@@ -522,9 +522,9 @@ proptest! {
         let generated = GeneratedEnvelope::decode(sent.as_slice()).expect("the generator's type reads it");
         prop_assert_eq!(generated.from.as_deref(), envelope.from.as_ref().map(Jid::as_str));
         prop_assert_eq!(&generated.content, &envelope.content);
-        let again = generated.encode_to_vec();
-        prop_assert_eq!(&again, &sent);
-        let received = WireEnvelope::decode(again.as_slice()).expect("the custom codec reads the generated encoding");
+        let reencoded = generated.encode_to_vec();
+        prop_assert_eq!(&reencoded, &sent);
+        let received = WireEnvelope::decode(reencoded.as_slice()).expect("the custom codec reads the generated encoding");
         prop_assert_eq!(received.encode_to_vec(), sent);
         prop_assert_eq!(format!("{:?}", Envelope::try_from(received)), format!("{:?}", Ok::<_, Malformed>(envelope)));
     }

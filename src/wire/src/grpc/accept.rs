@@ -13,11 +13,11 @@ use tonic::transport::server::Connected;
 
 use super::access::Peer;
 use super::server::ListenerState;
-use super::{CONNECT_TIMEOUT, READ_BYTES};
+use super::{CONNECT_TIMEOUT, READ_BUFFER_BYTES};
 use crate::tls::{NodeIdentity, Security};
 
 /// The delay before retrying a failed accept, which usually means that no file descriptors are left.
-pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+pub(super) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Accepts TCP connections and sends each to `accepted` once its peer is identified.
 pub(super) async fn accept(
@@ -41,7 +41,7 @@ pub(super) async fn accept(
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept connections on the cluster port; check the limit on open files");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }
@@ -63,7 +63,7 @@ async fn authenticate(
     let connection = match security {
         Security::PlainText => Connection::new(stream, Peer::Unauthenticated, permit),
         Security::MutualTls(tls) => {
-            let stream = BufReader::with_capacity(READ_BYTES, stream);
+            let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
             let handshake = TlsAcceptor::from(tls.keys().server.clone()).accept(stream);
             let stream = tokio::time::timeout(CONNECT_TIMEOUT, handshake).await.map_err(io::Error::other)??;
             let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);

@@ -13,7 +13,7 @@ use crate::proto::{self, from_owner, to_manager, to_router};
 /// How many frames one batch carries at most.
 pub(super) const BATCH_FRAMES_MAX: usize = 256;
 /// A batch is sent once it reaches this many bytes, which it exceeds by at most one frame.
-pub(super) const BATCH_BYTES: usize = 256 * 1024;
+pub(super) const BATCH_BYTES_TARGET: usize = 256 * 1024;
 
 /// A generated protobuf message that carries a batch of frames and flow-control credits.
 pub(super) trait Batch: Send + 'static {
@@ -75,12 +75,12 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     let mut frames = Vec::with_capacity(outbox.len());
     let mut bytes = 0;
     let mut last = None;
-    while bytes < BATCH_BYTES {
+    while bytes < BATCH_BYTES_TARGET {
         let Some(mut frame) = outbox.pop_front() else { break };
         if let Some(field) = B::stanza(&mut frame)
             && let Some(stanza) = field.as_ref().filter(|stanza| stanza.is_fan_out())
         {
-            if last.as_ref().is_some_and(|last| stanza.is_same(last)) {
+            if last.as_ref().is_some_and(|last| stanza.is_same_allocation(last)) {
                 *field = None;
             } else {
                 last = Some(stanza.clone());
@@ -89,7 +89,7 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
         bytes += frame.encoded_len();
         frames.push(frame);
     }
-    crate::metrics::batch_sent(frames.len(), bytes);
+    crate::metrics::record_sent_batch(frames.len(), bytes);
     B::new(frames, credits)
 }
 

@@ -10,7 +10,7 @@ use super::access::peer_name;
 use super::administration::administration_error;
 use super::connect::call_error;
 use super::dialer::{GrpcDialer, with_timeout};
-use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, CHANGE_TIMEOUT, MESSAGE_BYTES_MAX};
+use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, SHARD_CHANGE_TIMEOUT, MESSAGE_BYTES_MAX};
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use crate::attach::Leader;
 use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange};
@@ -80,10 +80,10 @@ impl Cluster for ClusterService {
 #[async_trait]
 impl ClusterDialer for GrpcDialer {
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError> {
-        let unknown = |reason: String| LinkError::Unreachable { address: name.to_owned(), reason };
+        let unreachable_error = |reason: String| LinkError::Unreachable { address: name.to_owned(), reason };
         let resolved = tokio::time::timeout(CALL_TIMEOUT, tokio::net::lookup_host(name)).await;
-        let resolved = resolved.map_err(|_| unknown("the DNS lookup timed out".into()))?;
-        Ok(resolved.map_err(|error| unknown(error.to_string()))?.map(|address| address.to_string()).collect())
+        let resolved = resolved.map_err(|_| unreachable_error("the DNS lookup timed out".into()))?;
+        Ok(resolved.map_err(|error| unreachable_error(error.to_string()))?.map(|address| address.to_string()).collect())
     }
 
     async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
@@ -94,7 +94,7 @@ impl ClusterDialer for GrpcDialer {
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError> {
         let mut client = cluster_client(self, address)?;
         let reply = self.call(address, client.admit(proto::AdmitRequest::from(request))).await?;
-        reply.try_into().map_err(|malformed: crate::convert::Malformed| malformed.into_refusal(address))
+        reply.try_into().map_err(|malformed: crate::convert::Malformed| malformed.into_link_error(address))
     }
 
     async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
@@ -110,7 +110,7 @@ impl ClusterDialer for GrpcDialer {
         let mut client = cluster_client(self, address)?;
         command_result(
             address,
-            with_timeout(CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await,
+            with_timeout(SHARD_CHANGE_TIMEOUT, client.change_shard(proto::ShardChange::from(change))).await,
         )
     }
 
@@ -159,7 +159,7 @@ impl ClusterDialer for GrpcDialer {
         let mut client = cluster_client(self, address)?;
         let request = proto::SessionsRequest { host: host.map(str::to_owned), limit };
         let reply = self.call(address, client.sessions(request)).await?;
-        session_records(reply).map_err(|malformed| malformed.into_refusal(address))
+        session_records(reply).map_err(|malformed| malformed.into_link_error(address))
     }
 }
 

@@ -16,7 +16,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
 use super::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HEADER_BYTES_MAX, PING_INTERVAL, PING_TIMEOUT, READ_BYTES,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX, HEADER_BYTES_MAX, PING_INTERVAL, PING_TIMEOUT, READ_BUFFER_BYTES,
     STREAM_WINDOW_BYTES,
 };
 use crate::link::LinkError;
@@ -84,7 +84,7 @@ fn endpoint(address: &str) -> Result<Endpoint, LinkError> {
         .connect_timeout(CONNECT_TIMEOUT)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_frame_size(FRAME_BYTES)
+        .max_frame_size(HTTP2_FRAME_BYTES_MAX)
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .http2_keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
@@ -129,7 +129,7 @@ async fn tls_handshake(
     name: Option<&str>,
 ) -> Result<Box<dyn Duplex>, ConnectError> {
     let stream = TlsConnector::from(keys.client.clone())
-        .connect(server_name(), BufReader::with_capacity(READ_BYTES, stream))
+        .connect(server_name(), BufReader::with_capacity(READ_BUFFER_BYTES, stream))
         .await
         .map_err(|error| if is_tls_error(&error) { ConnectError::Refused(error.to_string()) } else { error.into() })?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);

@@ -101,22 +101,22 @@ impl GrpcDialer {
         Open: FnOnce(Channel, Request<ReceiverStream<Out>>) -> Opening,
         Opening: Future<Output = Result<Response<Streaming<In>>, Status>>,
     {
-        let channel = connect(&router.address, known_name(router), &self.shared.security).await?;
-        let (wire, batches) = mpsc::channel(1);
+        let channel = connect(&router.address, expected_name(router), &self.shared.security).await?;
+        let (outgoing, batches) = mpsc::channel(1);
         let opening = open(channel.clone(), Request::new(ReceiverStream::new(batches)));
         let incoming =
             with_timeout(CALL_TIMEOUT, opening).await.map_err(|status| call_error(&router.address, &status))?;
-        let (near, far) = link::pair();
+        let (owner_end, transport_end) = link::pair();
         let (stop, name) = (self.shared.stop.clone(), router.address.clone());
         self.shared.tasks.spawn(async move {
-            match pump(far, wire, incoming, stop).await {
+            match pump(transport_end, outgoing, incoming, stop).await {
                 Ok(()) => tracing::debug!(router = %name, "link closed"),
                 Err(error) => tracing::warn!(router = %name, %error, "link to a node failed; it will be reopened"),
             }
             // Keep the HTTP/2 connection open until the link has ended.
             drop(channel);
         });
-        Ok(near)
+        Ok(owner_end)
     }
 
     /// Makes a call to the router at `address`, with a timeout of [`CALL_TIMEOUT`].
@@ -141,6 +141,6 @@ pub(super) async fn with_timeout<T>(
 }
 
 /// The name required in the router's certificate. `None`, which accepts any router, if only its address is known.
-fn known_name(router: &RouterInfo) -> Option<Arc<str>> {
+fn expected_name(router: &RouterInfo) -> Option<Arc<str>> {
     Some(router.name.clone()).filter(|name| !name.is_empty())
 }

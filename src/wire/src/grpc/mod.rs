@@ -52,7 +52,7 @@ const STREAM_WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// HTTP/2: the largest DATA frame that this side accepts. Each frame costs its sender a system call, and a full batch would take sixteen
 /// frames of the default size.
-const FRAME_BYTES: u32 = 64 * 1024;
+const HTTP2_FRAME_BYTES_MAX: u32 = 64 * 1024;
 /// The maximum number of concurrent calls and links per HTTP/2 connection. All Raft groups of a pair of routers share one connection.
 const STREAMS_MAX: u32 = 1024;
 /// The maximum size of one HTTP/2 request's headers.
@@ -64,13 +64,13 @@ const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// The peer is considered dead if it does not answer a ping within this time.
 const PING_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The size of the read buffer beneath each TLS connection. Without it, the TLS layer would read 4 KiB at a time.
-const READ_BYTES: usize = 64 * 1024;
+const READ_BUFFER_BYTES: usize = 64 * 1024;
 /// Timeout for connecting, covering both TCP and TLS.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for a call between nodes, and for opening a link.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for one step of changing a shard's voters. The new voters have to catch up within it.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
+const SHARD_CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for transferring a whole snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(300);
 /// Timeout for an operator's request, which may involve every router and wait for a leader and for the database.

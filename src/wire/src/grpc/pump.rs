@@ -60,8 +60,8 @@ pub(super) enum LinkBroken {
 /// # Errors
 /// The link ended without either owner closing it.
 pub(super) async fn pump<S, R, Out, In>(
-    far: Link<R, S>,
-    wire: mpsc::Sender<Out>,
+    transport_end: Link<R, S>,
+    outgoing: mpsc::Sender<Out>,
     mut incoming: impl Stream<Item = Result<In, Status>> + Unpin,
     stop: CancellationToken,
 ) -> Result<(), LinkBroken>
@@ -71,16 +71,16 @@ where
     In: Batch,
     R: TryFrom<In::Frame, Error = Malformed>,
 {
-    let Link { sender: to_owner, receiver: mut from_owner } = far;
+    let Link { sender: to_owner, receiver: mut from_owner } = transport_end;
     let mut slots = ReservedSlots::default();
     let mut credits = 0;
-    let mut taken = Vec::new();
+    let mut owner_frames = Vec::new();
     let mut outbox = Outbox::<Out>::default();
     let mut ack_timer = pin!(sleep(ACK_DELAY));
-    let mut owner_left = false;
-    let mut call_timer = pin!(sleep(CALL_TIMEOUT));
+    let mut is_owner_closed = false;
+    let mut close_timer = pin!(sleep(CALL_TIMEOUT));
     loop {
-        if owner_left && from_owner.is_empty() && outbox.frames.is_empty() {
+        if is_owner_closed && from_owner.is_empty() && outbox.frames.is_empty() {
             break;
         }
         let capacity = outbox.free_capacity(credits);
@@ -92,18 +92,18 @@ where
                 credits += granted as usize;
                 slots.deliver(frames)?;
             }
-            more = to_owner.reserve_many(CREDIT_STEP), if !owner_left => match more {
-                Ok(more) => slots.add(more),
+            permits = to_owner.reserve_many(CREDIT_STEP), if !is_owner_closed => match permits {
+                Ok(permits) => slots.add(permits),
                 Err(_) => {
-                    owner_left = true;
+                    is_owner_closed = true;
                     from_owner.close();
-                    call_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
+                    close_timer.as_mut().reset(Instant::now() + CALL_TIMEOUT);
                 }
             },
-            count = from_owner.recv_many(&mut taken, capacity), if capacity > 0 => {
-                let is_first = outbox.frames.is_empty();
+            count = from_owner.recv_many(&mut owner_frames, capacity), if capacity > 0 => {
+                let was_empty = outbox.frames.is_empty();
                 if count == 0 {
-                    if is_first {
+                    if was_empty {
                         break;
                     }
                     // The owner has dropped the link, so no further frame can join the batch.
@@ -111,7 +111,7 @@ where
                     continue;
                 }
                 credits -= count;
-                taken.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
+                owner_frames.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
                 if outbox.is_due {
                     // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save CPU.
                     yield_now().await;
@@ -122,19 +122,19 @@ where
                         credits -= 1;
                         outbox.add(Out::Frame::from(frame));
                     }
-                } else if is_first {
+                } else if was_empty {
                     ack_timer.as_mut().reset(Instant::now() + ACK_DELAY);
                 }
             }
             () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_due = true,
-            () = &mut call_timer, if owner_left => break,
-            slot = wire.reserve(), if outbox.is_due || slots.to_grant > 0 => {
+            () = &mut close_timer, if is_owner_closed => break,
+            slot = outgoing.reserve(), if outbox.is_due || slots.ungranted > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
-                slot.send(outbox.take(std::mem::take(&mut slots.to_grant)));
+                slot.send(outbox.take(std::mem::take(&mut slots.ungranted)));
             }
         }
     }
-    drop(wire);
+    drop(outgoing);
     await_peer_close(incoming, &stop).await;
     Ok(())
 }
@@ -191,19 +191,19 @@ impl<B: Batch> Outbox<B> {
 struct ReservedSlots<'a, R> {
     reserved: VecDeque<PermitIterator<'a, R>>,
     /// How many slots have not yet been granted to the peer as credits.
-    to_grant: u32,
+    ungranted: u32,
 }
 
 impl<R> Default for ReservedSlots<'_, R> {
     fn default() -> Self {
-        Self { reserved: VecDeque::new(), to_grant: 0 }
+        Self { reserved: VecDeque::new(), ungranted: 0 }
     }
 }
 
 impl<'a, R> ReservedSlots<'a, R> {
-    fn add(&mut self, more: PermitIterator<'a, R>) {
-        self.reserved.push_back(more);
-        self.to_grant += CREDIT_STEP as u32;
+    fn add(&mut self, permits: PermitIterator<'a, R>) {
+        self.reserved.push_back(permits);
+        self.ungranted += CREDIT_STEP as u32;
     }
 
     /// Passes frames to the owner, using one reserved slot for each.
@@ -243,10 +243,10 @@ mod tests {
     }
 
     fn start_link() -> TestLink {
-        let (owner, far) = link::pair::<ToRouter, ToManager>();
-        let (wire, sent) = mpsc::channel(1);
+        let (owner, transport_end) = link::pair::<ToRouter, ToManager>();
+        let (outgoing, sent) = mpsc::channel(1);
         let (incoming, received) = mpsc::channel(1);
-        let pumping = pump(far, wire, ReceiverStream::new(received), CancellationToken::new());
+        let pumping = pump(transport_end, outgoing, ReceiverStream::new(received), CancellationToken::new());
         TestLink { owner, sent, incoming, ended: TaskTracker::new().spawn(pumping) }
     }
 
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_is_sent_without_credits_and_no_more_than_they_allow() {
+    async fn sent_frames_never_exceed_the_granted_credits() {
         let mut test_link = start_link();
         expect_credits(&mut test_link.sent, FRAMES_MAX).await;
         for _ in 0..10 {

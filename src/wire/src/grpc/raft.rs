@@ -17,7 +17,7 @@ use super::dialer::{GrpcDialer, with_timeout};
 use super::server::LinkTasks;
 use super::{CALL_TIMEOUT, CONNECT_TIMEOUT, MESSAGE_BYTES_MAX, SNAPSHOT_TIMEOUT, appends};
 use crate::attach::RouterInfo;
-use crate::convert::{Malformed, snapshot_from_parts, snapshot_header};
+use crate::convert::{Malformed, snapshot_from_parts, split_snapshot};
 use crate::link::LinkError;
 use crate::proto;
 use crate::proto::raft_client::RaftClient;
@@ -137,7 +137,7 @@ fn raft_client(dialer: &GrpcDialer, to: &RouterInfo) -> Result<RaftClient<Channe
 
 /// Splits a snapshot into messages that share its buffer.
 fn snapshot_parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::SnapshotPart> {
-    let (header, mut state) = snapshot_header(snapshot);
+    let (header, mut state) = split_snapshot(snapshot);
     let pieces = std::iter::from_fn(move || {
         let piece: Bytes = state.split_to(state.len().min(SNAPSHOT_CHUNK_BYTES));
         (!piece.is_empty()).then_some(Part::State(piece))
@@ -146,7 +146,7 @@ fn snapshot_parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::Snap
 }
 
 fn convert_reply<T, P: TryInto<T, Error = Malformed>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
-    let reply = reply.try_into().map_err(|malformed| malformed.into_refusal(&to.address));
+    let reply = reply.try_into().map_err(|malformed| malformed.into_link_error(&to.address));
     reply.map_err(RaftCallError::Link)
 }
 

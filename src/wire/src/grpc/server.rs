@@ -24,7 +24,7 @@ use super::forward::ForwardService;
 use super::pump::pump;
 use super::raft::RaftService;
 use super::{
-    CALL_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, FRAME_BYTES, HEADER_BYTES_MAX, MESSAGE_BYTES_MAX,
+    CALL_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, HTTP2_FRAME_BYTES_MAX, HEADER_BYTES_MAX, MESSAGE_BYTES_MAX,
     PENDING_RESETS_MAX, PING_INTERVAL, PING_TIMEOUT, STREAM_WINDOW_BYTES, STREAMS_MAX,
 };
 use crate::administration::Administration;
@@ -104,16 +104,16 @@ impl ListenerState {
         connections: impl Stream<Item = Connection>,
     ) -> Result<(), ServeError> {
         let links = LinkTasks { tasks: self.tasks.clone(), stop: self.stop.clone() };
-        let serving = http2()
+        let serving = http2_server()
             .add_routes(routes(services, &links))
             .serve_with_incoming_shutdown(connections.map(Ok::<_, Infallible>), self.stop.clone().cancelled_owned());
-        let overdue = async {
+        let shutdown_deadline = async {
             self.stop.cancelled().await;
             tokio::time::sleep(CALL_TIMEOUT).await;
         };
         let served = tokio::select! {
             served = serving => served,
-            () = overdue => Ok(()),
+            () = shutdown_deadline => Ok(()),
         };
         self.stop.cancel();
         self.tasks.close();
@@ -123,11 +123,11 @@ impl ListenerState {
 }
 
 /// Builds an HTTP/2 server with the per-connection limits.
-fn http2() -> Server {
+fn http2_server() -> Server {
     Server::builder()
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_frame_size(FRAME_BYTES)
+        .max_frame_size(HTTP2_FRAME_BYTES_MAX)
         .max_concurrent_streams(STREAMS_MAX)
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .http2_max_pending_accept_reset_streams(Some(PENDING_RESETS_MAX))
@@ -188,16 +188,16 @@ impl LinkTasks {
         Out::Frame: From<S>,
         In: Batch,
     {
-        let (near, far) = link::pair();
-        let (wire, batches) = mpsc::channel(1);
+        let (owner_end, transport_end) = link::pair();
+        let (outgoing, batches) = mpsc::channel(1);
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
-            match pump(far, wire, incoming, stop).await {
+            match pump(transport_end, outgoing, incoming, stop).await {
                 Ok(()) => tracing::debug!(peer, "link closed"),
                 Err(error) => tracing::warn!(peer, %error, "link to a node failed; it will be reopened"),
             }
         });
-        (near, ReceiverStream::new(batches))
+        (owner_end, ReceiverStream::new(batches))
     }
 
     /// Spawns the task that serves a link. When the node stops, the link ends, and so does the task.

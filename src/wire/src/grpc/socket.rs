@@ -11,7 +11,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::net::{UnixListener, UnixStream};
 use tokio_util::sync::CancellationToken;
 
-use super::accept::{ACCEPT_PAUSE, Connection};
+use super::accept::{ACCEPT_RETRY_DELAY, Connection};
 use super::access::Peer;
 use super::server::{ListenerState, ServeError, Services};
 use crate::administration::Administration;
@@ -69,7 +69,7 @@ async fn next_connection(listener: &UnixListener) -> UnixStream {
             Ok((stream, _)) => return stream,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept connections on the administration socket; check the limit on open files");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }

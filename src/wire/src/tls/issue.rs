@@ -24,7 +24,7 @@ pub struct Pem {
 #[error("cannot create the certificate: {0}")]
 pub struct IssueError(#[from] rcgen::Error);
 
-fn parameters(common_name: &str, validity: Range<SystemTime>) -> CertificateParams {
+fn base_parameters(common_name: &str, validity: Range<SystemTime>) -> CertificateParams {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name.push(DnType::CommonName, common_name);
     parameters.not_before = validity.start.into();
@@ -38,7 +38,7 @@ fn parameters(common_name: &str, validity: Range<SystemTime>) -> CertificatePara
 /// Key generation failed.
 pub fn create_ca(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     let key = KeyPair::generate()?;
-    let mut parameters = parameters("Vesta cluster CA", validity);
+    let mut parameters = base_parameters("Vesta cluster CA", validity);
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let certificate = parameters.self_signed(&key)?.pem();
@@ -52,7 +52,7 @@ pub fn create_ca(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
 pub fn issue(ca: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> Result<Pem, IssueError> {
     let issuer = Issuer::from_ca_cert_pem(&ca.certificate, KeyPair::from_pem(&ca.key)?)?;
     let key = KeyPair::generate()?;
-    let mut parameters = parameters(identity.name.as_deref().unwrap_or(identity.role.name()), validity);
+    let mut parameters = base_parameters(identity.name.as_deref().unwrap_or(identity.role.name()), validity);
     let own_name = match identity.name {
         Some(_) => SanType::URI(identity.to_string().try_into()?),
         None => SanType::DnsName(identity.role.dns_name().try_into()?),

@@ -83,11 +83,11 @@ pub enum TlsError {
 #[derive(Clone)]
 pub struct NodeTls {
     files: Arc<NodeTlsFiles>,
-    current: Arc<Mutex<Loaded>>,
+    current: Arc<Mutex<LoadedKeys>>,
 }
 
 /// The loaded keys, and the files' modification times and lengths at load time.
-struct Loaded {
+struct LoadedKeys {
     stamps: Option<[FileStamp; 3]>,
     keys: Arc<NodeKeys>,
 }
@@ -120,7 +120,7 @@ impl NodeTls {
     pub fn load(files: NodeTlsFiles) -> Result<Self, TlsError> {
         let stamps = file_stamps(&files);
         let keys = Arc::new(NodeKeys::read(&files)?);
-        Ok(Self { files: Arc::new(files), current: Arc::new(Mutex::new(Loaded { stamps, keys })) })
+        Ok(Self { files: Arc::new(files), current: Arc::new(Mutex::new(LoadedKeys { stamps, keys })) })
     }
 
     /// Role and name in the node's certificate.
@@ -171,7 +171,7 @@ impl NodeKeys {
         Ok(Self {
             identity,
             expiry: Expiry { node: expires_at(&chain[0]), ca: ca_expiry },
-            client: Arc::new(client_config(roots.clone(), chain.clone(), key.clone_key()).map_err(unusable)?),
+            client: Arc::new(client_config(roots.clone(), chain.clone(), key.clone_key()).map_err(unusable_error)?),
             server: Arc::new(server_config(roots, chain, key)?),
         })
     }
@@ -201,13 +201,13 @@ fn server_config(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, TlsError> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build().map_err(unusable)?;
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider()).build().map_err(unusable_error)?;
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(unusable)?
+        .map_err(unusable_error)?
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)
-        .map_err(unusable)?;
+        .map_err(unusable_error)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -218,7 +218,7 @@ fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
-fn unusable(error: impl std::fmt::Display) -> TlsError {
+fn unusable_error(error: impl std::fmt::Display) -> TlsError {
     TlsError::Unusable(error.to_string())
 }
 
@@ -231,7 +231,7 @@ pub fn expires_at(certificate: &CertificateDer<'_>) -> Option<i64> {
 fn root_store(ca_certificates: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in ca_certificates {
-        roots.add(certificate).map_err(unusable)?;
+        roots.add(certificate).map_err(unusable_error)?;
     }
     Ok(Arc::new(roots))
 }

@@ -124,7 +124,7 @@ impl Mailbox {
 
     /// Whether a broadcast is a delayed one from an earlier leader of the sending room's shard.
     pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
-        self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_late(stanza, entry))
+        self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_stale(stanza, entry))
     }
 
     /// Whether the session is known to have received the stanza already. A carbon copy counts only once the client has it, because copies

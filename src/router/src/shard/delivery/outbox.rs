@@ -326,7 +326,7 @@ impl Outbox {
             |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
                 _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
                 (Some(entry), true) => marks.covers(entry),
-                (Some(entry), false) => marks.is_late(stanza, entry),
+                (Some(entry), false) => marks.is_stale(stanza, entry),
                 (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => {
                     entries.unstored().contains(dedup_key)
                 }
@@ -365,7 +365,7 @@ impl Outbox {
             .filter_map(|stanza| stanza.unstored_dedup_key())
             .for_each(|dedup_key| unstored.forget(dedup_key));
         let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
-        self.entries.without(&undelivered).with_unstored(unstored)
+        self.entries.without_ids(&undelivered).with_unstored(unstored)
     }
 
     /// Whether some unacked stanzas are only at the manager.

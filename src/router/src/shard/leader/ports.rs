@@ -265,7 +265,7 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
-        let command = AccountCommand { account: entity.clone(), action: AccountAction::Ask { is_set: true, payload } };
+        let command = AccountCommand { account: entity.clone(), action: AccountAction::SendIq { is_set: true, payload } };
         match self.leader.state.ended.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),

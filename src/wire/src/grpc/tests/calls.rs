@@ -166,7 +166,7 @@ impl Administration for EchoService {
             }
             AccountAction::CloseSessions { resource: None } => Err(AdministrationError::NoLeader),
             AccountAction::CloseSessions { .. } => Err(AdministrationError::Unavailable("no database".to_owned())),
-            AccountAction::Ask { payload, .. } => Ok(Outcome::Answered(payload)),
+            AccountAction::SendIq { payload, .. } => Ok(Outcome::Answered(payload)),
         }
     }
 
@@ -274,7 +274,7 @@ fn append(group: u32, entries: Vec<Entry>) -> AppendRequest {
 }
 
 #[tokio::test]
-async fn raft_calls_arrive() {
+async fn raft_calls_round_trip() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let entry = Entry { id: log_id(2), payload: Payload::Command(Bytes::from_static(b"command")) };
     let reply = dialer.append(&router.info, append(1, vec![entry])).await.expect("a reply");
@@ -295,7 +295,7 @@ async fn raft_calls_arrive() {
 }
 
 #[tokio::test]
-async fn snapshots_of_any_length_arrive_whole() {
+async fn snapshots_of_any_length_are_transferred_intact() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     for bytes in [0, 1, 1024 * 1024, 3 * 1024 * 1024 + 17] {
         let reply = dialer.snapshot(&router.info, snapshot(receiver(1), bytes)).await.expect("a reply");
@@ -332,7 +332,7 @@ async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
     let heartbeats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), misaddressed];
-    let mut outcomes = join_all(heartbeats.map(|beat| dialer.append(&router.info, beat))).await.into_iter();
+    let mut outcomes = join_all(heartbeats.map(|heartbeat| dialer.append(&router.info, heartbeat))).await.into_iter();
     let mut next = || outcomes.next().expect("each append has an outcome");
     assert!(matches!(next(), Ok(AppendReply::HigherVote(reply)) if reply == vote()));
     assert!(matches!(next(), Err(RaftCallError::Refused(RaftRefusal::Stopped(_)))));
@@ -366,7 +366,7 @@ async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() 
 }
 
 #[tokio::test]
-async fn cluster_calls_arrive() {
+async fn cluster_calls_round_trip() {
     let (router, dialer) = (router().await, dialer(Security::PlainText));
     let address = &router.info.address;
     assert_eq!(dialer.identify(address).await.expect("a reply"), EchoService.identify().await);
@@ -417,7 +417,7 @@ async fn admin_api_is_served_over_the_unix_socket() {
     );
     assert_eq!(administer(AccountAction::SetPassword { password: Secret::from("secret ü") }).await, Ok(Outcome::Done));
     let payload = Element::new(ns::MUC_OWNER, "query");
-    let ask = AccountAction::Ask { is_set: false, payload: payload.clone() };
+    let ask = AccountAction::SendIq { is_set: false, payload: payload.clone() };
     assert_eq!(administer(ask).await, Ok(Outcome::Answered(payload)));
     let unusable = administer(AccountAction::SetPassword { password: Secret::from("") }).await;
     assert_eq!(unusable, Err(AdministrationError::Invalid("unusable".to_owned())));

@@ -50,7 +50,7 @@ async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
     let managers = dialer(cluster.node_security(Role::ConnectionManager, "cm-7"));
     let mut manager = managers.attach(&router.info).await.expect("a link");
-    let (mut accepted, peer) = router.attached.recv().await.expect("a link");
+    let (mut accepted, peer) = router.manager_links.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("cm-7"));
     for number in 1..=1000 {
         manager.sender.send(inbound(number, 100)).await.expect("the link is up");
@@ -67,7 +67,7 @@ async fn routers_forward_over_mutual_tls() {
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
     let routers = dialer(cluster.node_security(Role::SessionRouter, "sr-2"));
     let mut link = routers.forward(&router.info).await.expect("a link");
-    let (mut owner, peer) = router.forwarded.recv().await.expect("a link");
+    let (mut owner, peer) = router.forward_links.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("sr-2"));
     link.sender.send(ToOwner::Hello { node: NodeId(2), version: 1 }).await.expect("the link is up");
     assert!(matches!(owner.receiver.recv().await, Some(ToOwner::Hello { node: NodeId(2), version: 1 })));
@@ -172,9 +172,9 @@ async fn freezable_proxy(address: String) -> (RouterInfo, tokio_util::sync::Canc
     let frozen = tokio_util::sync::CancellationToken::new();
     let (tasks, token) = (TaskTracker::new(), frozen.clone());
     tasks.spawn(async move {
-        let (mut near, _) = listener.accept().await.expect("a connection");
-        let mut far = TcpStream::connect(address).await.expect("the router");
-        token.run_until_cancelled(tokio::io::copy_bidirectional(&mut near, &mut far)).await;
+        let (mut client, _) = listener.accept().await.expect("a connection");
+        let mut upstream = TcpStream::connect(address).await.expect("the router");
+        token.run_until_cancelled(tokio::io::copy_bidirectional(&mut client, &mut upstream)).await;
         // Keep both connections open until the test ends.
         std::future::pending::<()>().await;
     });
@@ -182,7 +182,7 @@ async fn freezable_proxy(address: String) -> (RouterInfo, tokio_util::sync::Canc
 }
 
 #[tokio::test]
-async fn garbage_ends_only_its_own_connection() {
+async fn malformed_http2_closes_only_its_own_connection() {
     let (mut router, mut manager, mut accepted) = open_link(Security::PlainText).await;
     let preface: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     let settings: &[u8] = &[0, 0, 0, 4, 0, 0, 0, 0, 0];
@@ -205,7 +205,7 @@ async fn garbage_ends_only_its_own_connection() {
         let mut answer = Vec::new();
         let _ = stream.read_to_end(&mut answer).await;
     }
-    assert!(router.attached.try_recv().is_err());
+    assert!(router.manager_links.try_recv().is_err());
     manager.sender.send(ToRouter::Ping).await.expect("the link is up");
     assert!(matches!(accepted.receiver.recv().await, Some(ToRouter::Ping)));
     let request = RequestId(1);

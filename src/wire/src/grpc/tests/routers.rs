@@ -71,8 +71,8 @@ impl ForwardAcceptor for LinkCollector<OwnerLink> {
 /// A router that serves on a free port, and stops when it is dropped.
 pub(super) struct TestRouter {
     pub(super) info: RouterInfo,
-    pub(super) attached: mpsc::UnboundedReceiver<(RouterLink, Option<String>)>,
-    pub(super) forwarded: mpsc::UnboundedReceiver<(OwnerLink, Option<String>)>,
+    pub(super) manager_links: mpsc::UnboundedReceiver<(RouterLink, Option<String>)>,
+    pub(super) forward_links: mpsc::UnboundedReceiver<(OwnerLink, Option<String>)>,
     pub(super) stop: CancellationToken,
     pub(super) tasks: TaskTracker,
 }
@@ -82,8 +82,8 @@ impl TestRouter {
     pub(super) async fn start(name: &str, security: Security, services: Services) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("an address").to_string();
-        let (attach, attached) = mpsc::unbounded_channel();
-        let (forward, forwarded) = mpsc::unbounded_channel();
+        let (attach, manager_links) = mpsc::unbounded_channel();
+        let (forward, forward_links) = mpsc::unbounded_channel();
         let services = Services {
             attach: Some(Arc::new(LinkCollector(attach))),
             forward: Some(Arc::new(LinkCollector(forward))),
@@ -93,12 +93,12 @@ impl TestRouter {
         tasks.spawn(serve(listener, security, services, stop.clone()));
         tasks.close();
         let info = RouterInfo { node: NodeId(1), name: name.into(), address: address.into() };
-        Self { info, attached, forwarded, stop, tasks }
+        Self { info, manager_links, forward_links, stop, tasks }
     }
 
     /// Waits for the next link from a connection manager.
     pub(super) async fn next_manager_link(&mut self) -> RouterLink {
-        self.attached.recv().await.expect("a link").0
+        self.manager_links.recv().await.expect("a link").0
     }
 }
 

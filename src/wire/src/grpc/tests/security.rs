@@ -77,7 +77,7 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
         let mut router = TestRouter::start("sr-1", cluster.node_security(role, name), Services::default()).await;
         let error = managers.attach(&router.info).await.expect_err("the certificate has the wrong role or name");
         assert!(matches!(error, LinkError::Refused { .. }), "{error}");
-        assert!(router.attached.try_recv().is_err());
+        assert!(router.manager_links.try_recv().is_err());
     }
 }
 
@@ -94,13 +94,13 @@ async fn certificates_from_another_ca_are_rejected_by_both_sides() {
     // A node that trusts the router, but that the router does not trust.
     let files = theirs.write_files(Role::ConnectionManager, "cm-1");
     write(&files.ca, &ours.ca.certificate);
-    let one_sided = Security::MutualTls(NodeTls::load(files).expect("usable files"));
-    dialer(one_sided).attach(&router.info).await.expect_err("untrusted");
-    assert!(router.attached.try_recv().is_err());
+    let untrusted_node = Security::MutualTls(NodeTls::load(files).expect("usable files"));
+    dialer(untrusted_node).attach(&router.info).await.expect_err("untrusted");
+    assert!(router.manager_links.try_recv().is_err());
 }
 
 #[tokio::test]
-async fn plain_text_is_refused_where_tls_is_on() {
+async fn plaintext_is_refused_when_tls_is_enabled() {
     let cluster = Cluster::new();
     let mut router =
         TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
@@ -109,7 +109,7 @@ async fn plain_text_is_refused_where_tls_is_on() {
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("written");
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer).await;
-    assert!(router.attached.try_recv().is_err());
+    assert!(router.manager_links.try_recv().is_err());
 }
 
 #[tokio::test]
