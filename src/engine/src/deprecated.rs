@@ -81,8 +81,8 @@ impl DedupTable {
 
     /// The former name of [`DedupTable::record_latest`].
     #[deprecated(note = "renamed to `record_latest`")]
-    pub fn note(&self, name: KeyHash, number: u64) {
-        self.record_latest(name, number)
+    pub fn note(&self, key: KeyHash, number: u64) {
+        self.record_latest(key, number)
     }
 
     /// The former name of [`DedupTable::rotate`].

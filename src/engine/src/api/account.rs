@@ -128,7 +128,7 @@ impl Account {
     }
 
     /// Discards the cached values of all modules.
-    pub(crate) fn forget_modules(&mut self) {
+    pub(crate) fn clear_module_caches(&mut self) {
         self.modules.clear();
     }
 

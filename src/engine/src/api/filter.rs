@@ -54,9 +54,9 @@ impl RuleSet {
     pub(crate) fn check(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> FilterDecision {
         let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
         let is_foreign = |peer: &&Jid| peer.bare_str() != account.as_str() && peer.as_str() != account.domain();
-        let mut rulings =
+        let mut decisions =
             self.0.iter().filter_map(|rules| Some(rules.check(direction, peer.as_ref().filter(is_foreign)?, stanza)));
-        rulings.find(|ruling| !matches!(ruling, FilterDecision::Pass)).unwrap_or(FilterDecision::Pass)
+        decisions.find(|decision| !matches!(decision, FilterDecision::Pass)).unwrap_or(FilterDecision::Pass)
     }
 
     pub(crate) fn allows(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {

@@ -100,8 +100,8 @@ impl Hook<UndeliverableMessage> for Spy {
 #[async_trait]
 impl Hook<SessionAvailable> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        let begins = event.starts_accepting_messages();
-        self.record(&format!("available, initial: {}, starts accepting messages: {begins}", event.is_initial()));
+        let starts_accepting = event.starts_accepting_messages();
+        self.record(&format!("available, initial: {}, starts accepting messages: {starts_accepting}", event.is_initial()));
         Flow::Continue
     }
 }

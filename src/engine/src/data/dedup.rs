@@ -56,20 +56,20 @@ struct KeyWindow {
 const INHERITED: u64 = 1 << 63;
 
 impl KeyWindow {
-    fn get(&self, KeyHash(name): KeyHash) -> Option<u64> {
-        self.current.get(&name).or_else(|| self.previous.get(&name)).copied()
+    fn get(&self, KeyHash(key): KeyHash) -> Option<u64> {
+        self.current.get(&key).or_else(|| self.previous.get(&key)).copied()
     }
 
-    fn insert(&mut self, KeyHash(name): KeyHash, entry: u64) {
+    fn insert(&mut self, KeyHash(key): KeyHash, entry: u64) {
         if self.current.len() >= KEYS_PER_PERIOD_MAX {
             self.rotate();
         }
-        self.current.insert(name, entry);
+        self.current.insert(key, entry);
     }
 
-    fn remove(&mut self, KeyHash(name): KeyHash) {
-        self.current.remove(&name);
-        self.previous.remove(&name);
+    fn remove(&mut self, KeyHash(key): KeyHash) {
+        self.current.remove(&key);
+        self.previous.remove(&key);
     }
 
     fn rotate(&mut self) {
@@ -88,23 +88,23 @@ impl DedupTable {
     }
 
     /// Whether the key is in the deduplication window.
-    pub fn contains(&self, name: KeyHash) -> bool {
-        self.keys().get(name).is_some()
+    pub fn contains(&self, key: KeyHash) -> bool {
+        self.keys().get(key).is_some()
     }
 
     /// Records the key as seen.
-    pub fn insert(&self, name: KeyHash) {
-        self.record_latest(name, 0);
+    pub fn insert(&self, key: KeyHash) {
+        self.record_latest(key, 0);
     }
 
     /// Records `number` as the latest value seen for the key, such as a session's newest sequence number.
-    pub fn record_latest(&self, name: KeyHash, number: u64) {
-        self.keys().insert(name, number);
+    pub fn record_latest(&self, key: KeyHash, number: u64) {
+        self.keys().insert(key, number);
     }
 
     /// The number last recorded for the key.
-    pub fn newest(&self, name: KeyHash) -> Option<u64> {
-        self.keys().get(name)
+    pub fn newest(&self, key: KeyHash) -> Option<u64> {
+        self.keys().get(key)
     }
 
     /// Rotates the window: drops the keys recorded before the previous call.
@@ -152,10 +152,10 @@ impl AccountDedup<'_> {
     /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay unchanged.
     pub(crate) fn inherit(self, stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)], since: Timestamp) {
         for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_of(since)) {
-            for name in self.key_hashes(DedupHashes { ingress: *ingress, origin: *origin }) {
+            for key in self.key_hashes(DedupHashes { ingress: *ingress, origin: *origin }) {
                 let mut keys = self.table.keys();
-                if keys.get(name).is_none() {
-                    keys.insert(name, id.0 | INHERITED);
+                if keys.get(key).is_none() {
+                    keys.insert(key, id.0 | INHERITED);
                 }
             }
         }
@@ -163,17 +163,17 @@ impl AccountDedup<'_> {
 
     /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
     pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
-        self.key_hashes(hashes).find_map(|name| self.table.keys().get(name)).map(|entry| StoredId(entry & !INHERITED))
+        self.key_hashes(hashes).find_map(|key| self.table.keys().get(key)).map(|entry| StoredId(entry & !INHERITED))
     }
 
     /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller then becomes
     /// responsible for delivering the message.
-    pub(crate) fn claim(self, hashes: DedupHashes) -> bool {
+    pub(crate) fn claim_inherited(self, hashes: DedupHashes) -> bool {
         let mut is_inherited = false;
-        for name in self.key_hashes(hashes) {
+        for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if let Some(entry) = keys.get(name).filter(|entry| entry & INHERITED != 0) {
-                keys.insert(name, entry & !INHERITED);
+            if let Some(entry) = keys.get(key).filter(|entry| entry & INHERITED != 0) {
+                keys.insert(key, entry & !INHERITED);
                 is_inherited = true;
             }
         }
@@ -182,15 +182,15 @@ impl AccountDedup<'_> {
 
     /// Records a message as seen. A message without keys cannot be deduplicated.
     pub(crate) fn insert(self, id: StoredId, hashes: DedupHashes) {
-        self.key_hashes(hashes).for_each(|name| self.table.keys().insert(name, id.0));
+        self.key_hashes(hashes).for_each(|key| self.table.keys().insert(key, id.0));
     }
 
     /// Removes the keys of a message that was rejected or could not be stored.
     pub(crate) fn forget(self, id: StoredId, hashes: DedupHashes) {
-        for name in self.key_hashes(hashes) {
+        for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if keys.get(name).is_some_and(|entry| entry & !INHERITED == id.0) {
-                keys.remove(name);
+            if keys.get(key).is_some_and(|entry| entry & !INHERITED == id.0) {
+                keys.remove(key);
             }
         }
     }
@@ -238,8 +238,8 @@ mod tests {
 
     #[test]
     fn message_is_found_by_either_deduplication_key_within_its_account() {
-        let (recent, juliet, nurse) = (DedupTable::default(), jid("juliet@example.com"), jid("nurse@example.com"));
-        let messages = recent.messages(&juliet);
+        let (table, juliet, nurse) = (DedupTable::default(), jid("juliet@example.com"), jid("nurse@example.com"));
+        let messages = table.messages(&juliet);
         messages.insert(StoredId(7), hashes(1, 2));
         messages.insert(StoredId(0), hashes(0, 3));
         assert_eq!(messages.find(hashes(1, 9)), Some(StoredId(7)));
@@ -247,7 +247,7 @@ mod tests {
         assert_eq!(messages.find(hashes(0, 3)), Some(StoredId(0)));
         assert_eq!(messages.find(hashes(9, 8)), None);
         assert_eq!(messages.find(hashes(0, 0)), None);
-        assert_eq!(recent.messages(&nurse).find(hashes(1, 2)), None);
+        assert_eq!(table.messages(&nurse).find(hashes(1, 2)), None);
         messages.forget(StoredId(8), hashes(1, 2));
         assert_eq!(messages.find(hashes(1, 2)), Some(StoredId(7)), "forgetting another id keeps the key");
         messages.forget(StoredId(7), hashes(1, 2));
@@ -256,38 +256,38 @@ mod tests {
 
     #[test]
     fn deduplication_keys_from_the_previous_leader_are_claimed_once() {
-        let (recent, juliet) = (DedupTable::default(), jid("juliet@example.com"));
-        let messages = recent.messages(&juliet);
-        let (young, old) = (StoredId::first_of(NOW), StoredId::first_of(Timestamp(1)));
-        messages.insert(young, hashes(8, 0));
+        let (table, juliet) = (DedupTable::default(), jid("juliet@example.com"));
+        let messages = table.messages(&juliet);
+        let (new_id, old_id) = (StoredId::first_of(NOW), StoredId::first_of(Timestamp(1)));
+        messages.insert(new_id, hashes(8, 0));
         let stored = [
-            (young, Some(DedupHash(8)), None),
-            (young, Some(DedupHash(7)), Some(DedupHash(6))),
-            (old, Some(DedupHash(5)), None),
+            (new_id, Some(DedupHash(8)), None),
+            (new_id, Some(DedupHash(7)), Some(DedupHash(6))),
+            (old_id, Some(DedupHash(5)), None),
         ];
         messages.inherit(&stored, window_start(NOW));
-        assert!(!messages.claim(hashes(8, 0)), "a key that this leader recorded is not inherited");
-        assert!(messages.claim(hashes(7, 6)) && !messages.claim(hashes(7, 6)));
-        assert_eq!(messages.find(hashes(7, 0)), Some(young));
+        assert!(!messages.claim_inherited(hashes(8, 0)), "a key that this leader recorded is not inherited");
+        assert!(messages.claim_inherited(hashes(7, 6)) && !messages.claim_inherited(hashes(7, 6)));
+        assert_eq!(messages.find(hashes(7, 0)), Some(new_id));
         assert_eq!(messages.find(hashes(5, 0)), None, "too long ago");
     }
 
     /// P2: a busy account has the same window as an idle one, and a long-idle account uses no memory.
     #[test]
     fn deduplication_window_has_time_and_size_limits_shared_by_all_accounts() {
-        let recent = DedupTable::default();
-        let name = |number: usize| recent.hash_key(number);
-        recent.insert(name(0));
-        recent.rotate();
-        assert!(recent.contains(name(0)), "a key survives one rotation");
-        recent.rotate();
-        assert!(!recent.contains(name(0)));
-        (0..=KEYS_PER_PERIOD_MAX).for_each(|number| recent.insert(name(number)));
-        assert!(recent.contains(name(0)) && recent.contains(name(KEYS_PER_PERIOD_MAX)));
-        (0..=2 * KEYS_PER_PERIOD_MAX).for_each(|number| recent.insert(name(number)));
-        assert!(!recent.contains(name(0)));
-        recent.rotate();
-        recent.rotate();
-        assert_eq!(recent.keys().previous.capacity(), 0);
+        let table = DedupTable::default();
+        let key = |number: usize| table.hash_key(number);
+        table.insert(key(0));
+        table.rotate();
+        assert!(table.contains(key(0)), "a key survives one rotation");
+        table.rotate();
+        assert!(!table.contains(key(0)));
+        (0..=KEYS_PER_PERIOD_MAX).for_each(|number| table.insert(key(number)));
+        assert!(table.contains(key(0)) && table.contains(key(KEYS_PER_PERIOD_MAX)));
+        (0..=2 * KEYS_PER_PERIOD_MAX).for_each(|number| table.insert(key(number)));
+        assert!(!table.contains(key(0)));
+        table.rotate();
+        table.rotate();
+        assert_eq!(table.keys().previous.capacity(), 0);
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct LoginVerifier {
 }
 
 impl LoginVerifier {
-    pub(crate) fn is_genuine(&self) -> bool {
+    pub(crate) fn is_real_account(&self) -> bool {
         self.generation.is_some()
     }
 }
@@ -119,8 +119,8 @@ impl LoginCache {
         state.changes += 1;
         let State { current, previous, accepted, .. } = &mut *state;
         accepted.iter_mut().for_each(|half| _ = half.remove(account));
-        for kept in [current, previous] {
-            kept.retain(|(cached_account, _), _| cached_account != account);
+        for entries in [current, previous] {
+            entries.retain(|(cached_account, _), _| cached_account != account);
         }
     }
 
@@ -160,7 +160,7 @@ mod tests {
         logins.insert(logins.change_count(), FENCE, account, Hash::Sha1, verifier());
     }
 
-    fn takes(logins: &LoginCache, fence: Fence, account: &BareJid, hash: Hash) -> bool {
+    fn take_succeeds(logins: &LoginCache, fence: Fence, account: &BareJid, hash: Hash) -> bool {
         logins.take(fence, account, hash).is_some()
     }
 
@@ -168,11 +168,11 @@ mod tests {
     fn cached_login_is_single_use_and_requires_the_same_term_and_mechanism() {
         let (logins, juliet) = (LoginCache::default(), account(0));
         insert(&logins, &juliet);
-        assert!(!takes(&logins, FENCE, &juliet, Hash::Sha256));
-        assert!(takes(&logins, FENCE, &juliet, Hash::Sha1));
-        assert!(!takes(&logins, FENCE, &juliet, Hash::Sha1));
+        assert!(!take_succeeds(&logins, FENCE, &juliet, Hash::Sha256));
+        assert!(take_succeeds(&logins, FENCE, &juliet, Hash::Sha1));
+        assert!(!take_succeeds(&logins, FENCE, &juliet, Hash::Sha1));
         insert(&logins, &juliet);
-        assert!(!takes(&logins, Fence { term: 2, ..FENCE }, &juliet, Hash::Sha1));
+        assert!(!take_succeeds(&logins, Fence { term: 2, ..FENCE }, &juliet, Hash::Sha1));
     }
 
     #[test]
@@ -183,16 +183,16 @@ mod tests {
         let change_count = logins.change_count();
         logins.invalidate(&juliet);
         logins.insert(change_count, FENCE, &juliet, Hash::Sha1, verifier());
-        assert!(!takes(&logins, FENCE, &juliet, Hash::Sha1));
-        assert!(takes(&logins, FENCE, &romeo, Hash::Sha1));
+        assert!(!take_succeeds(&logins, FENCE, &juliet, Hash::Sha1));
+        assert!(take_succeeds(&logins, FENCE, &romeo, Hash::Sha1));
     }
 
     #[test]
     fn cache_keeps_the_newest_entries_up_to_twice_the_limit() {
         let logins = LoginCache::default();
         (0..3 * ENTRIES_MIN).for_each(|number| insert(&logins, &account(number)));
-        let kept = (0..3 * ENTRIES_MIN).filter(|number| takes(&logins, FENCE, &account(*number), Hash::Sha1)).count();
+        let kept = (0..3 * ENTRIES_MIN).filter(|number| take_succeeds(&logins, FENCE, &account(*number), Hash::Sha1)).count();
         assert_eq!(kept, 2 * ENTRIES_MIN);
-        assert!(!takes(&logins, FENCE, &account(0), Hash::Sha1));
+        assert!(!take_succeeds(&logins, FENCE, &account(0), Hash::Sha1));
     }
 }

@@ -42,7 +42,7 @@ impl Credentials {
     /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes milliseconds.
     pub fn from_existing_password(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
         let as_typed = |_| PasswordForms { primary: password.clone(), alternatives: Vec::new() };
-        forms(password).unwrap_or_else(as_typed).derive(salts, iterations)
+        password_forms(password).unwrap_or_else(as_typed).derive(salts, iterations)
     }
 }
 
@@ -52,13 +52,13 @@ impl PasswordRules {
     /// # Errors
     /// A message that says why the password is refused.
     pub fn check_usable(&self, password: &Secret) -> Result<(), String> {
-        forms(password)?;
+        password_forms(password)?;
         self.check(password)
     }
 }
 
 /// The forms of a new password, or why it can't be used.
-pub(crate) fn forms(typed: &Secret) -> Result<PasswordForms, &'static str> {
+pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, &'static str> {
     let primary = prepare_password(typed).ok_or("it is empty, too long, or has characters that are not allowed")?;
     // A SASLprep client may also send its form by PLAIN, which applies OpaqueString to it.
     let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or(
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     fn all_forms(typed: &str) -> Result<Vec<String>, &'static str> {
-        let PasswordForms { primary, alternatives } = forms(&Secret::from(typed))?;
+        let PasswordForms { primary, alternatives } = password_forms(&Secret::from(typed))?;
         let text = |form: &Secret| String::from_utf8_lossy(form.expose()).into_owned();
         Ok(std::iter::once(&primary).chain(&alternatives).map(text).collect())
     }

@@ -159,7 +159,7 @@ pub trait StorePorts {
     /// Submits changes to the store without waiting. When they complete, `continuation` is passed to
     /// [`Engine::write_completed`](crate::Engine::write_completed), in the order of the calls and ahead of later events. The ack to the
     /// event's sender waits for that too. With no changes, the continuation only waits for earlier writes.
-    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation);
+    fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation);
 
     /// The fence for this leader's writes.
     fn fence(&self) -> Fence;

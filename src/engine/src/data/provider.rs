@@ -202,20 +202,20 @@ impl Policy {
     }
 
     pub(crate) async fn check_token(&self, token: &Secret) -> Outcome {
-        let ask = |provider| async move {
+        let query = |provider| async move {
             match provider {
                 Provider::External(authenticator) => authenticator.check_token(token).await,
                 _ => Outcome::Unknown,
             }
         };
-        self.first_decision(ask).await.0
+        self.first_decision(query).await.0
     }
 
     /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but its refusal is not final.
-    async fn first_decision<F: Future<Output = Outcome>>(&self, ask: impl Fn(Provider) -> F) -> (Outcome, bool) {
+    async fn first_decision<F: Future<Output = Outcome>>(&self, query: impl Fn(Provider) -> F) -> (Outcome, bool) {
         let mut is_complete = true;
         for provider in self.providers.clone() {
-            match ask(provider).await {
+            match query(provider).await {
                 accepted @ Outcome::Accepted(_) => return (accepted, is_complete),
                 Outcome::Rejected => break,
                 Outcome::Unknown => {}

@@ -145,7 +145,7 @@ impl Roster {
     }
 
     /// The number of items whose `listed` flag equals the argument.
-    pub(crate) fn count(&self, listed: bool) -> usize {
+    pub(crate) fn count_by_listed(&self, listed: bool) -> usize {
         self.items.values().filter(|item| item.listed == listed).count()
     }
 }

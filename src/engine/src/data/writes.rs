@@ -52,9 +52,9 @@ pub(crate) enum Step {
     /// An entry was marked as offline.
     MarkedOffline { stanza: Arc<Envelope> },
     /// An entity's stanzas were queued behind earlier writes. `cause` is the stanza that triggered them.
-    EntitySend { outgoing: Vec<Outgoing>, cause: Arc<Envelope> },
+    EntityStanzasQueued { outgoing: Vec<Outgoing>, cause: Arc<Envelope> },
     /// An entity's message is stored and can be sent.
-    EntityPost { outgoing: Outgoing, cause: Arc<Envelope>, entry: StoredId },
+    EntityMessageStored { outgoing: Outgoing, cause: Arc<Envelope>, entry: StoredId },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl WriteContinuation {
             | Step::Queued { stanza }
             | Step::Duplicate { stanza, .. }
             | Step::MarkedOffline { stanza } => Some(stanza),
-            Step::EntitySend { cause, .. } | Step::EntityPost { cause, .. } => Some(cause),
+            Step::EntityStanzasQueued { cause, .. } | Step::EntityMessageStored { cause, .. } => Some(cause),
             Step::Sent { .. } | Step::SentQueued { .. } => None,
         }
     }
@@ -119,7 +119,7 @@ struct LoadedState {
     /// Whether there have been offline messages since the state was loaded.
     has_had_offline: bool,
     /// The hash of one pair of sender and recipient full JID that is known to have no offline messages.
-    flushed_pair: Option<KeyHash>,
+    pair_without_offline: Option<KeyHash>,
 }
 
 impl LoadedState {
@@ -175,7 +175,7 @@ impl MessageStoreCache {
             last_id: state.last,
             offline_count: state.waiting,
             has_had_offline: state.waiting > 0,
-            flushed_pair: None,
+            pair_without_offline: None,
         });
     }
 
@@ -194,14 +194,14 @@ impl MessageStoreCache {
     }
 
     /// Whether the cache knows that this pair of sender and recipient full JID has no offline messages.
-    pub(crate) fn is_flushed(&self, pair: KeyHash) -> bool {
-        self.loaded.is_some_and(|loaded| loaded.flushed_pair == Some(pair))
+    pub(crate) fn is_known_without_offline(&self, pair: KeyHash) -> bool {
+        self.loaded.is_some_and(|loaded| loaded.pair_without_offline == Some(pair))
     }
 
     /// Sets or clears the one pair that [`MessageStoreCache::is_known_without_offline`] remembers.
-    pub(crate) fn set_flushed(&mut self, pair: Option<KeyHash>) {
+    pub(crate) fn set_pair_without_offline(&mut self, pair: Option<KeyHash>) {
         if let Some(loaded) = &mut self.loaded {
-            loaded.flushed_pair = pair;
+            loaded.pair_without_offline = pair;
         }
     }
 
@@ -212,22 +212,22 @@ impl MessageStoreCache {
 
     /// Whether a sender's [party](crate::RouteTable::party), which is its account or its remote domain, may add a write.
     pub(crate) fn has_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
-        self.is_within_share(WRITES_MAX, party)
+        self.is_within_quota(WRITES_MAX, party)
     }
 
     /// Whether a sender's account or remote domain may queue another stanza behind the pending writes.
     pub(crate) fn has_queue_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
-        self.is_within_share(4 * WRITES_MAX, party)
+        self.is_within_quota(4 * WRITES_MAX, party)
     }
 
     /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total capacity is twice `quota`,
     /// and a party may use half of the capacity that the other parties leave free.
-    fn is_within_share(&self, share: usize, party: impl FnOnce() -> Option<String>) -> bool {
+    fn is_within_quota(&self, quota: usize, party: impl FnOnce() -> Option<String>) -> bool {
         let total = self.pending.len();
-        total < share
+        total < quota
             || party().is_some_and(|party| {
                 let senders = self.pending.iter().filter_map(|it| it.from.as_ref());
-                senders.filter(|(from, _)| is_of_party(from, &party)).count() + total < 2 * share
+                senders.filter(|(from, _)| is_of_party(from, &party)).count() + total < 2 * quota
             })
     }
 
@@ -284,7 +284,7 @@ impl MessageStoreCache {
             entry.offline_state = OfflineState::Offline;
             if let Some(loaded) = &mut self.loaded {
                 loaded.add_offline();
-                loaded.flushed_pair = None;
+                loaded.pair_without_offline = None;
             }
         }
     }

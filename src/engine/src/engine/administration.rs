@@ -82,7 +82,7 @@ impl From<AccountError> for AdminError {
         match error {
             AccountError::Exists => AdminError::Exists,
             AccountError::NotFound => AdminError::NotFound("account"),
-            AccountError::Password(fault) => AdminError::Password(fault),
+            AccountError::Password(reason) => AdminError::Password(reason),
             AccountError::Store(error) => AdminError::Store(error),
             AccountError::Undecided(error) => AdminError::Undecided(error),
         }
@@ -101,7 +101,7 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<Option<Element>, AdminError> {
         let domain = account.jid.domain().to_owned();
-        let served = self.deployment.services.get(&domain);
+        let hosted_service = self.deployment.services.get(&domain);
         let Some(mut context) = self.deployment.context(account, None, ports) else {
             return Err(AdminError::UnknownHost(domain));
         };
@@ -120,9 +120,9 @@ impl Engine {
                 let request = Arc::new(request.with_from(context.account.jid.to_domain()));
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
-                let answer = match (served, handler, &request.from) {
-                    (Some(served), ..) if !crate::rfc6121::accounts::admin_requests::is_forget_request(&payload) => {
-                        served.service.administer(&mut context, &request).await
+                let answer = match (hosted_service, handler, &request.from) {
+                    (Some(hosted_service), ..) if !crate::rfc6121::accounts::admin_requests::is_forget_request(&payload) => {
+                        hosted_service.service.administer(&mut context, &request).await
                     }
                     (_, Some((_, handler)), Some(from)) => {
                         handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await

@@ -180,7 +180,7 @@ impl Engine {
         let service = self.deployment.services.get(account.jid.domain());
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         match service {
-            Some(served) => dispatch::handle_for_service(&mut context, &*served.service, stanza).await,
+            Some(hosted_service) => dispatch::handle_for_service(&mut context, &*hosted_service.service, stanza).await,
             None => dispatch::inbound(&mut context, stanza).await,
         }
     }
@@ -374,12 +374,12 @@ impl Engine {
         stanza: &Envelope,
         ports: &dyn Ports,
     ) -> Envelope {
-        let served = self.deployment.services.get(account.jid.domain());
-        let answer = match (self.deployment.context(account, None, ports), served) {
+        let hosted_service = self.deployment.services.get(account.jid.domain());
+        let answer = match (self.deployment.context(account, None, ports), hosted_service) {
             (Some(mut context), None) if http::is_request(stanza) => http::respond(&mut context, stanza).await,
             (Some(mut context), None) => answer_registration(&mut context, host, stanza).await,
-            (Some(mut context), Some(served)) => match stanza.payload_element() {
-                Ok(Some(request)) => served.service.call(&mut context, &request).await,
+            (Some(mut context), Some(hosted_service)) => match stanza.payload_element() {
+                Ok(Some(request)) => hosted_service.service.call(&mut context, &request).await,
                 _ => Err(Condition::BadRequest.into()),
             },
             (None, _) => Err(Condition::ServiceUnavailable.into()),

@@ -38,10 +38,10 @@ struct Data {
     /// For each shard, the newest fence (generation, term) that a write has used.
     fences: HashMap<u32, (u64, u64)>,
     is_unavailable: bool,
-    is_holding_writes: bool,
+    are_writes_paused: bool,
     is_full: bool,
     bug: Option<Bug>,
-    held: VecDeque<HeldWrite>,
+    paused_writes: VecDeque<PausedWrite>,
     calls: Vec<&'static str>,
 }
 
@@ -57,7 +57,7 @@ pub enum Bug {
 }
 
 /// A pending write with its completion callback.
-struct HeldWrite {
+struct PausedWrite {
     fence: Fence,
     account: BareJid,
     changes: Vec<Change>,
@@ -120,20 +120,20 @@ impl MemoryStore {
     /// Discards the matching paused writes without reporting a result, as if their writer had died.
     pub fn discard_held_writes(&self, is_lost: impl Fn(Fence) -> bool) {
         let (lost, held) =
-            std::mem::take(&mut self.lock().held).into_iter().partition(|it: &HeldWrite| is_lost(it.fence));
-        self.lock().held = held;
+            std::mem::take(&mut self.lock().paused_writes).into_iter().partition(|it: &PausedWrite| is_lost(it.fence));
+        self.lock().paused_writes = held;
         // Drop them outside the lock, because dropping a callback may run the waiter's code.
         drop::<VecDeque<_>>(lost);
     }
 
     /// Pauses all writes submitted from now on: they stay queued until the test releases them.
     pub fn hold(&self) {
-        self.lock().is_holding_writes = true;
+        self.lock().are_writes_paused = true;
     }
 
     /// Stops pausing writes, and completes the paused ones in order.
     pub fn release(&self) {
-        self.lock().is_holding_writes = false;
+        self.lock().are_writes_paused = false;
         while self.complete_next() {}
     }
 
@@ -141,13 +141,13 @@ impl MemoryStore {
     pub fn commit_next(&self) -> bool {
         let next = {
             let mut data = self.lock();
-            let next = data.held.iter_mut().find(|held| held.outcome.is_none());
+            let next = data.paused_writes.iter_mut().find(|held| held.outcome.is_none());
             next.map(|held| (held.fence, held.account.clone(), std::mem::take(&mut held.changes)))
         };
         let Some((fence, account, changes)) = next else { return false };
         let outcome = self.write_now("commit", fence, &account, changes);
         let mut data = self.lock();
-        if let Some(held) = data.held.iter_mut().find(|held| held.outcome.is_none()) {
+        if let Some(held) = data.paused_writes.iter_mut().find(|held| held.outcome.is_none()) {
             held.outcome = Some(outcome);
         }
         true
@@ -155,10 +155,10 @@ impl MemoryStore {
 
     /// Reports the result of the oldest paused write, committing it first if necessary. Returns `false` if there is none.
     pub fn complete_next(&self) -> bool {
-        if self.lock().held.front().is_some_and(|held| held.outcome.is_none()) {
+        if self.lock().paused_writes.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
         }
-        let oldest = self.lock().held.pop_front();
+        let oldest = self.lock().paused_writes.pop_front();
         let Some((done, outcome)) = oldest.and_then(|held| Some((held.done, held.outcome?))) else { return false };
         done(outcome);
         true
@@ -271,17 +271,17 @@ impl AccountRow {
 
     fn find(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
         let matches = |entry: &&MessageEntry| {
-            let of_view = match query.view {
+            let matches_view = match query.view {
                 View::Archived => entry.archived,
                 View::Waiting => entry.waiting,
             };
-            let of_peer = query.peer.as_ref().is_none_or(|peer| match peer.is_full() {
+            let matches_peer = query.peer.as_ref().is_none_or(|peer| match peer.is_full() {
                 true => entry.peer == *peer,
                 false => entry.peer.bare_str() == peer.as_str(),
             });
             let in_range =
                 query.after.is_none_or(|after| entry.id > after) && query.before.is_none_or(|before| entry.id < before);
-            of_view && of_peer && in_range && query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id))
+            matches_view && matches_peer && in_range && query.ids.as_ref().is_none_or(|ids| ids.contains(&entry.id))
         };
         self.messages.values().filter(matches).collect()
     }
@@ -342,20 +342,20 @@ impl Store for MemoryStore {
         after: Option<&BareJid>,
         limit: u32,
     ) -> Result<Vec<Grant>, StoreError> {
-        let of_holder = |(holder, row): (&BareJid, &AccountRow)| {
+        let grants_of_holder = |(holder, row): (&BareJid, &AccountRow)| {
             let values = row.values.iter().filter(|(key, _)| crate::grants::is_granted_to(key, account));
-            let only_named = |it: &RosterItem| RosterItem {
+            let name_only_item = |it: &RosterItem| RosterItem {
                 name: it.name.clone(),
                 listed: true,
                 ..RosterItem::new(account.clone())
             };
-            let items = row.roster.items.iter().filter(|it| it.contact == **account && **it != only_named(it));
+            let items = row.roster.items.iter().filter(|it| it.contact == **account && **it != name_only_item(it));
             let all = values.map(|(key, value)| Some((key.clone(), value.clone()))).chain(items.map(|_| None));
             Some(Vec::from_iter(all.map(|value| Grant { holder: holder.clone(), value }))).filter(|all| !all.is_empty())
         };
         let data = self.begin_call("grants_to")?;
         let holders = data.accounts.iter().filter(|(holder, _)| after.is_none_or(|after| *holder > after));
-        Ok(holders.filter_map(of_holder).take(limit as usize).flatten().collect())
+        Ok(holders.filter_map(grants_of_holder).take(limit as usize).flatten().collect())
     }
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
@@ -489,9 +489,9 @@ impl Store for MemoryStore {
         let mut pruned = 0;
         for (_, row) in data.accounts.iter_mut().filter(|(account, _)| account.domain() == host) {
             row.messages.retain(|id, entry| {
-                let stays = *id >= before || entry.waiting || pruned == u64::from(limit);
-                pruned += u64::from(!stays);
-                stays
+                let is_kept = *id >= before || entry.waiting || pruned == u64::from(limit);
+                pruned += u64::from(!is_kept);
+                is_kept
             });
         }
         Ok(pruned)
@@ -599,10 +599,10 @@ impl Store for MemoryStore {
             drop(data);
             return done(Err(StoreError::Unavailable("simulated full write queue".into())));
         }
-        if data.is_holding_writes || !data.held.is_empty() {
+        if data.are_writes_paused || !data.paused_writes.is_empty() {
             if data.bug == Some(Bug::Hasty) {
                 let ignore_outcome = Box::new(drop);
-                data.held.push_back(HeldWrite {
+                data.paused_writes.push_back(PausedWrite {
                     fence,
                     account: account.clone(),
                     changes,
@@ -612,7 +612,7 @@ impl Store for MemoryStore {
                 drop(data);
                 return done(Ok(()));
             }
-            data.held.push_back(HeldWrite { fence, account: account.clone(), changes, done, outcome: None });
+            data.paused_writes.push_back(PausedWrite { fence, account: account.clone(), changes, done, outcome: None });
             return;
         }
         drop(data);

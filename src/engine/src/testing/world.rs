@@ -53,7 +53,7 @@ impl World {
         let engine = Engine::new(settings, HOSTS.map(|domain| (host(domain), modules.clone())));
         let ports = WorldPorts {
             store: MemoryStore::default(),
-            recent: DedupTable::default(),
+            dedup_table: DedupTable::default(),
             archive_ids: ArchiveIds::new([7; 16]).into(),
             state: Arc::new(Mutex::new(State { routes: engine.routes().clone(), ..State::default() })),
             engine,
@@ -167,7 +167,7 @@ impl World {
 
     /// Takes the next stanza that was sent to a remote domain, if there is one.
     pub fn remote_takes(&self) -> Option<Envelope> {
-        self.ports.state().remote.pop_front().map(|stanza| Envelope::clone(&stanza))
+        self.ports.state().sent_to_remote.pop_front().map(|stanza| Envelope::clone(&stanza))
     }
 
     /// Asserts that the next stanza sent to a remote domain matches `expected`.
@@ -176,7 +176,7 @@ impl World {
     /// If it does not match.
     #[track_caller]
     pub fn remote_receives(&self, expected: &str) {
-        let received = self.ports.state().remote.pop_front();
+        let received = self.ports.state().sent_to_remote.pop_front();
         assert_received("elsewhere", received, expected);
     }
 
@@ -192,7 +192,7 @@ impl World {
                 panic!("{} received, unexpectedly:\n  {}", bound.session.jid, format_stanza(stanza));
             }
         }
-        if let Some(stanza) = state.remote.front() {
+        if let Some(stanza) = state.sent_to_remote.front() {
             panic!("sent elsewhere, unexpectedly:\n  {}", format_stanza(stanza));
         }
     }
@@ -201,15 +201,15 @@ impl World {
     pub fn forget_received(&self) {
         let mut state = self.ports.state();
         state.bound.iter_mut().for_each(|bound| bound.inbox.clear());
-        state.remote.clear();
+        state.sent_to_remote.clear();
     }
 
     /// Drops the engine's caches of every account, as after a leader change on all shards.
     pub fn forget_caches(&self) {
         self.ports.accounts().clear();
         // The deduplication table keeps two windows, so rotating it twice clears it.
-        self.ports.recent.rotate();
-        self.ports.recent.rotate();
+        self.ports.dedup_table.rotate();
+        self.ports.dedup_table.rotate();
         self.ports.state().bound.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
     }
 
@@ -226,9 +226,9 @@ impl World {
 
     /// Makes the oldest paused write durable, and processes the resulting events. Returns `false` if there is none.
     pub fn release_next(&self) -> bool {
-        let was_held = self.store().complete_next();
+        let was_paused = self.store().complete_next();
         self.run_until_idle();
-        was_held
+        was_paused
     }
 
     /// Advances the clock and fires the timers that are due.
@@ -281,7 +281,7 @@ impl World {
     /// # Errors
     /// The engine refused the command or failed to run it.
     pub fn administer(&self, account: &str, command: AdminCommand) -> Result<(), AdminError> {
-        self.answer_administrator(account, command).map(drop)
+        self.run_admin_command(account, command).map(drop)
     }
 
     /// Sends an administrator's IQ, in the service's name, to one of the service's entities. `payload` and the result are the IQ's child
@@ -291,10 +291,10 @@ impl World {
     /// The engine refused the request or failed to run it.
     pub fn ask(&self, address: &str, is_set: bool, payload: &str) -> Result<Option<Element>, AdminError> {
         let payload = Element::parse(payload.as_bytes()).expect("the test's XML");
-        self.answer_administrator(address, AdminCommand::Ask { is_set, payload })
+        self.run_admin_command(address, AdminCommand::Ask { is_set, payload })
     }
 
-    fn answer_administrator(&self, account: &str, command: AdminCommand) -> Result<Option<Element>, AdminError> {
+    fn run_admin_command(&self, account: &str, command: AdminCommand) -> Result<Option<Element>, AdminError> {
         let account = BareJid::parse(account).expect("the test's JID");
         let outcome = self
             .with_account(&account, |engine, account, ports| expect_ready(engine.administer(account, command, ports)));
@@ -392,7 +392,7 @@ impl Actor<'_> {
     #[track_caller]
     pub fn sends(&self, xml: &str) {
         self.world.ports.state().frames_sent += 1;
-        self.sends_frame(parse_stanza(xml));
+        self.send_frame(parse_stanza(xml));
     }
 
     /// Retransmits the last stanza, as if its frame had not been accepted.
@@ -403,11 +403,11 @@ impl Actor<'_> {
     pub fn sends_again(&self, xml: &str) {
         let mut stanza = parse_stanza(xml);
         stanza.flags.set(Flags::MAYBE_APPLIED);
-        self.sends_frame(stanza);
+        self.send_frame(stanza);
     }
 
     #[track_caller]
-    fn sends_frame(&self, stanza: Envelope) {
+    fn send_frame(&self, stanza: Envelope) {
         let session = self.session().expect("the session has not ended");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
         let frame = self.world.ports.state().frames_sent;

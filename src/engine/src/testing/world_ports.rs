@@ -60,7 +60,7 @@ pub(super) struct State {
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
     pub(super) routes: RouteTable,
     /// The stanzas sent to remote domains.
-    pub(super) remote: VecDeque<Envelope>,
+    pub(super) sent_to_remote: VecDeque<Envelope>,
     /// Whether the shard is unable to commit.
     pub(super) cannot_commit: bool,
     /// The deduplication key of the current event's stanza.
@@ -104,7 +104,7 @@ pub(super) struct WorldPorts {
     pub(super) engine: Engine,
     pub(super) accounts: Mutex<HashMap<BareJid, Account>>,
     pub(super) store: MemoryStore,
-    pub(super) recent: DedupTable,
+    pub(super) dedup_table: DedupTable,
     pub(super) archive_ids: OnceLock<ArchiveIds>,
     pub(super) state: Arc<Mutex<State>>,
 }
@@ -257,7 +257,7 @@ impl RoutingPorts for WorldPorts {
             let ingress = state.ingress.filter(|_| state.is_client_frame);
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {
-            state.remote.push_back(Arc::unwrap_or_clone(stanza));
+            state.sent_to_remote.push_back(Arc::unwrap_or_clone(stanza));
         }
     }
 
@@ -266,10 +266,10 @@ impl RoutingPorts for WorldPorts {
     }
 
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
-        let is_reached = |to: &&Jid| {
+        let is_reachable = |to: &&Jid| {
             self.domain_kind(to.domain()) == Some(DomainKind::Remote) || self.session_count(&to.to_bare()) > 0
         };
-        self.send(DeliveryClass::StateUpdate, &stanza, &to.iter().filter(is_reached).cloned().collect::<Vec<_>>());
+        self.send(DeliveryClass::StateUpdate, &stanza, &to.iter().filter(is_reachable).cloned().collect::<Vec<_>>());
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
@@ -298,7 +298,7 @@ impl RoutingPorts for WorldPorts {
     }
 
     fn recent(&self) -> &DedupTable {
-        &self.recent
+        &self.dedup_table
     }
 }
 

@@ -47,7 +47,7 @@ impl IqHandler for AdminRequestHandler {
         match payload.name() {
             "provision" => {
                 let identity = Identity::from_request(context.account.jid.clone(), &payload);
-                return provisioning_answer(
+                return provisioning_response(
                     provisioning::provision(context, &identity, Lookup::from_request(&payload).as_ref()).await?,
                 );
             }
@@ -61,7 +61,7 @@ impl IqHandler for AdminRequestHandler {
         match (payload.name(), payload.children().next()) {
             ("as-owner", Some(query)) => return run_iq_as_owner(context, request.is_set(), query).await,
             ("subscription", _) => return set_subscription(context, &payload).await,
-            ("disable", _) => return provisioning_answer(provisioning::disable(context, provider).await?),
+            ("disable", _) => return provisioning_response(provisioning::disable(context, provider).await?),
             ("set-provider", _) => {
                 let password = (provider == INTERNAL).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
                 let password = password.transpose().map_err(|_| Condition::BadRequest)?.map(Secret::new);
@@ -95,7 +95,7 @@ pub(crate) fn is_forget_request(request: &Element) -> bool {
     request.is(NAMESPACE, "forget")
 }
 
-fn provisioning_answer(outcome: Result<(), Refusal>) -> IqAnswer {
+fn provisioning_response(outcome: Result<(), Refusal>) -> IqAnswer {
     let text = match outcome {
         Ok(()) => return Ok(None),
         Err(Refusal::Disabled) => "the directory has disabled or removed this user".into(),

@@ -60,7 +60,7 @@ async fn try_admit(
         (Credential::Question(Question::Password { account, password }), None)
             if internal::has_partial_verifiers(deployment, account) =>
         {
-            complete_verifiers(context, password).await?;
+            derive_missing_verifiers(context, password).await?;
         }
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
@@ -130,11 +130,11 @@ async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password
     let Keys { stored_key, server_key } = Keys::from_salted_password(task.hash, salted_password);
     let (salt, iterations) = (task.salt.clone(), task.iterations);
     verifiers.insert(task.hash, Verifier { salt, iterations, stored_key, server_key, alternatives: Vec::new() });
-    save_upgrade(context, Credentials { verifiers }).await
+    save_upgraded_credentials(context, Credentials { verifiers }).await
 }
 
 /// Derives all verifiers from a password that has just been accepted, if the account lacks any.
-async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
+async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let count = stored_verifiers(context).await?.len();
     if count == 0 || count == HASHES.len() {
         return Ok(());
@@ -143,10 +143,10 @@ async fn complete_verifiers(context: &mut Context<'_>, password: &Secret) -> Res
     let salts = HASHES.map(|_| lifecycle::random_salt(context.ports));
     let derived =
         run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
-    save_upgrade(context, derived.await?).await
+    save_upgraded_credentials(context, derived.await?).await
 }
 
-async fn save_upgrade(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
+async fn save_upgraded_credentials(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
     let (ports, account) = (context.ports, &context.account.jid);
     let changed = ports.yield_if_fenced(ports.store().set_credentials(ports.fence(), account, &credentials).await);
     context.logins.invalidate(account);

@@ -24,7 +24,7 @@ use crate::data::time::Timestamp;
 const DEVICES_KEY: &str = "devices";
 /// The maximum number of devices per account. Beyond it, the least recently seen device is dropped.
 const DEVICES_MAX: usize = 32;
-const ROTATION_MS: u64 = 24 * 3600 * 1000;
+const TOKEN_ROTATION_INTERVAL_MS: u64 = 24 * 3600 * 1000;
 
 /// The login details of a session's current stream. Unknown values are empty strings.
 #[derive(Clone, Copy, Debug, Default)]
@@ -79,7 +79,7 @@ struct StoredToken {
     issued: u64,
     expires: u64,
     /// The highest replay counter that the token was used with, or 0.
-    count: u64,
+    replay_count: u64,
     /// The credential generation of the login that issued the first token. Rotated tokens keep it.
     generation: Option<Generation>,
 }
@@ -94,13 +94,13 @@ impl Device {
         let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
         let number = |element: &Element, name| text(element, name).parse().unwrap_or(0);
         let token = |it: &Element| {
-            let [issued, expires, count] = ["issued", "expires", "count"].map(|name| number(it, name));
+            let [issued, expires, replay_count] = ["issued", "expires", "count"].map(|name| number(it, name));
             Some(StoredToken {
                 seed: text(it, "seed"),
                 mechanism: HashedToken::from_name(it.attribute("mechanism")?)?,
                 issued,
                 expires,
-                count,
+                replay_count,
                 generation: Generation::parse(it.attribute("generation")),
             })
         };
@@ -132,7 +132,7 @@ impl Device {
             token
                 .with("issued", it.issued.to_string())
                 .with("expires", it.expires.to_string())
-                .with("count", it.count.to_string())
+                .with("count", it.replay_count.to_string())
                 .with_optional("generation", it.generation.map(|it| it.0.to_string()))
         };
         self.describe("").with_children(self.tokens.iter().map(token))
@@ -186,7 +186,7 @@ async fn save(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), Sto
 }
 
 /// Revokes the tokens of all devices. The devices stay in the list.
-pub(crate) async fn revoke_all(context: &mut Context<'_>) -> Result<(), StoreError> {
+pub(crate) async fn revoke_all_tokens(context: &mut Context<'_>) -> Result<(), StoreError> {
     let mut devices = context.devices().await?;
     match devices.iter_mut().map(|device| device.tokens.drain(..).count()).sum() {
         0usize => Ok(()),
@@ -220,7 +220,7 @@ fn issue_token(
         mechanism,
         issued: context.now().0,
         expires,
-        count: 0,
+        replay_count: 0,
         generation: Some(generation),
     });
     Token { secret: token_secret(key, token), expiry: DateTime::from_unix_ms(expires) }
@@ -283,36 +283,36 @@ pub(super) async fn log_in_with_token(
     else {
         return refused;
     };
-    let is_proven = |token: &StoredToken| {
+    let matches_proof = |token: &StoredToken| {
         token.mechanism == proof.mechanism
             && fast::client_proof(&token_secret(&key, token), &proof.binding).matches(proof.proof.expose())
     };
-    let Some(index) = device.tokens.iter().position(is_proven) else { return refused };
-    let mut used = device.tokens[index].clone();
+    let Some(index) = device.tokens.iter().position(matches_proof) else { return refused };
+    let mut used_token = device.tokens[index].clone();
     let Some(access) = context.access().await? else { return refused };
     // An earlier release left the tokens of a stored password valid when a provider took the account over.
-    if access.check(used.generation).is_err() || (device.provider == INTERNAL && access.is_external()) {
+    if access.check(used_token.generation).is_err() || (device.provider == INTERNAL && access.is_external()) {
         return refused;
     }
-    if used.expires <= now.0 || policy.token_lifetime.is_zero() {
+    if used_token.expires <= now.0 || policy.token_lifetime.is_zero() {
         return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
     }
-    if used.count > 0 && proof.count.is_none_or(|count| count <= used.count) {
+    if used_token.replay_count > 0 && proof.count.is_none_or(|count| count <= used_token.replay_count) {
         context.count("login", "token_replayed", 1);
         return refused;
     }
-    used.count = proof.count.unwrap_or(0);
+    used_token.replay_count = proof.count.unwrap_or(0);
     let mut grant = Grant::new(
         attempt.account.clone(),
-        fast::server_proof(&token_secret(&key, &used), &proof.binding).expose().to_vec(),
+        fast::server_proof(&token_secret(&key, &used_token), &proof.binding).expose().to_vec(),
     );
-    let is_fresh = used.mechanism.0 == Some(ChannelBindingType::TlsExporter)
-        && now.0 < used.issued + ROTATION_MS.min((used.expires - used.issued) / 2);
-    let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used.mechanism));
+    let is_fresh = used_token.mechanism.0 == Some(ChannelBindingType::TlsExporter)
+        && now.0 < used_token.issued + TOKEN_ROTATION_INTERVAL_MS.min((used_token.expires - used_token.issued) / 2);
+    let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used_token.mechanism));
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
-    let expires = if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used.expires };
-    (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used)), now);
+    let expires = if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used_token.expires };
+    (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used_token)), now);
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     match must_save {
         true => save(context, devices).await?,

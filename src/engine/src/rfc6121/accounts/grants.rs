@@ -37,15 +37,15 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
         let grants = store.grants_to(account, after.as_ref(), PAGE_SIZE).await?;
         let Some(last) = grants.last() else { return Ok(()) };
         after = Some(last.holder.clone());
-        let mut served = BTreeSet::new();
+        let mut served_holders = BTreeSet::new();
         for Grant { holder, value } in &grants {
             match value {
                 Some((key, value)) if is_ban(context.deployment.owner_hooks(holder.domain()), key, value) => {}
-                _ if context.routes.is_local(holder.domain()) => drop(served.insert(holder)),
-                _ => revoke_unserved(context, holder, value.as_ref().map(|(key, _)| key)).await?,
+                _ if context.routes.is_local(holder.domain()) => drop(served_holders.insert(holder)),
+                _ => revoke_in_store(context, holder, value.as_ref().map(|(key, _)| key)).await?,
             }
         }
-        for holder in served {
+        for holder in served_holders {
             context.administer(holder, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
         }
     }
@@ -53,7 +53,7 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
 
 /// Revokes a grant directly in the store. A holder whose service is disabled or whose host was removed has no leader, but may be served
 /// again later.
-async fn revoke_unserved(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
+async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
     let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
     let change = match key {
         Some(key) => Change::DataRemove { key: key.clone() },
@@ -80,7 +80,7 @@ pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &Bare
         }
     }
     if !removals.is_empty() {
-        context.account.forget_modules();
+        context.account.clear_module_caches();
         context.account.rules = None;
         context.write(removals).await?;
     }

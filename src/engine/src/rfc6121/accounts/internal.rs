@@ -29,12 +29,12 @@ pub(crate) async fn answer(
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
         return (Answer::Denied(SaslCondition::NotAuthorized), None);
     }
-    let (account, moment) = (question.account().clone(), deployment.logins.change_count());
+    let (account, cache_change_count) = (question.account().clone(), deployment.logins.change_count());
     let (answer, generation) = try_answer(deployment, question, ports).await.unwrap_or_else(|error| {
         log_lookup_failure(&error);
         (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
-    generation.inspect(|generation| deployment.logins.record_accepted(moment, ports.fence(), &account, *generation));
+    generation.inspect(|generation| deployment.logins.record_accepted(cache_change_count, ports.fence(), &account, *generation));
     (answer, generation)
 }
 
@@ -70,17 +70,17 @@ async fn try_answer(
 ) -> Result<(Answer, Option<Generation>), StoreError> {
     Ok(match question {
         Question::Salt { account, hash } => {
-            let moment = deployment.logins.change_count();
+            let cache_change_count = deployment.logins.change_count();
             let found = find_verifier(deployment, &account, hash, ports).await?;
             // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries its next mechanism.
             if has_partial_verifiers(deployment, &account)
-                && find_plain_verifier(deployment, &account, ports).await?.1.is_genuine()
-                && !found.is_genuine()
+                && find_plain_verifier(deployment, &account, ports).await?.1.is_real_account()
+                && !found.is_real_account()
             {
                 return Ok((Answer::Denied(SaslCondition::InvalidMechanism), None));
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
-            deployment.logins.insert(moment, ports.fence(), &account, hash, found);
+            deployment.logins.insert(cache_change_count, ports.fence(), &account, hash, found);
             (Answer::Salt { salt, iterations }, None)
         }
         Question::Proof { account, hash, auth_message, proof } => {
@@ -89,12 +89,12 @@ async fn try_answer(
                 None => find_verifier(deployment, &account, hash, ports).await?,
             };
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
-            verdict(signature.zip(generation))
+            to_sasl_answer(signature.zip(generation))
         }
         Question::Password { account, password } => {
             match check_password(deployment, &account, &password, ports).await {
                 (Outcome::Unavailable, _) => (Answer::Denied(SaslCondition::TemporaryAuthFailure), None),
-                (_, generation) => verdict(generation.map(|generation| (Vec::new(), generation))),
+                (_, generation) => to_sasl_answer(generation.map(|generation| (Vec::new(), generation))),
             }
         }
     })
@@ -108,7 +108,7 @@ pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool
     verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
 
-fn verdict(accepted: Option<(Vec<u8>, Generation)>) -> (Answer, Option<Generation>) {
+fn to_sasl_answer(accepted: Option<(Vec<u8>, Generation)>) -> (Answer, Option<Generation>) {
     match accepted {
         Some((server_signature, generation)) => (Answer::Accepted { server_signature }, Some(generation)),
         None => (Answer::Denied(SaslCondition::NotAuthorized), None),
@@ -130,7 +130,7 @@ async fn find_plain_verifier(
     if has_partial_verifiers(deployment, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
             let found = find_verifier(deployment, account, hash, ports).await?;
-            if found.is_genuine() && !best.1.is_genuine() {
+            if found.is_real_account() && !best.1.is_real_account() {
                 best = (hash, found);
             }
         }
@@ -148,8 +148,8 @@ async fn find_verifier(
     let decoy =
         decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
-    let served = deployment.hosts.contains_key(account.domain());
-    Ok(match verifier.filter(|_| served) {
+    let is_hosted = deployment.hosts.contains_key(account.domain());
+    Ok(match verifier.filter(|_| is_hosted) {
         Some((verifier, generation)) => LoginVerifier { verifier, generation: Some(generation) },
         None => LoginVerifier { verifier: decoy, generation: None },
     })

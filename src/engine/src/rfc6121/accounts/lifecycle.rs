@@ -124,8 +124,8 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
 }
 
 async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
-    for (domain, served) in context.services {
-        served.service.account_removed(context, domain).await?;
+    for (domain, hosted_service) in context.services {
+        hosted_service.service.account_removed(context, domain).await?;
     }
     Ok(())
 }
@@ -163,7 +163,7 @@ pub(crate) async fn derive_credentials(context: &Context<'_>, password: &Secret)
             "this domain stores no passwords, because \"internal\" is not among its providers".into(),
         ));
     }
-    let forms = passwords::forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
+    let forms = passwords::password_forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
     policy.passwords.check(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
     let salts = HASHES.map(|_| random_salt(context.ports));

@@ -27,13 +27,13 @@ pub(super) enum ClaimDecision {
 
 /// The configuration that [`decide_claim`] needs in addition to the account's [`Access`].
 #[derive(Clone, Copy)]
-pub(super) struct ClaimContext<'a> {
+pub(super) struct OwnershipContext<'a> {
     pub(super) policy: &'a Policy,
     pub(super) is_privileged: bool,
     pub(super) offers_registration: bool,
 }
 
-impl<'a> ClaimContext<'a> {
+impl<'a> OwnershipContext<'a> {
     pub(super) fn of(context: &Context<'a>) -> Self {
         Self {
             policy: context.login_policy(),
@@ -45,7 +45,7 @@ impl<'a> ClaimContext<'a> {
 
 /// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns its accounts after it
 /// is removed from the host's providers.
-pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: ClaimContext<'_>) -> ClaimDecision {
+pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: OwnershipContext<'_>) -> ClaimDecision {
     let (policy, owner) = (claim_context.policy, access.owner());
     let is_sso = !policy.password_providers().any(|name| name == provider);
     let is_linked = access.link(provider).is_some();

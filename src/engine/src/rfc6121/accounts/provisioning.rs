@@ -2,7 +2,7 @@
 
 use vesta_xmpp::{Element, ns};
 
-use super::ownership::{ClaimContext, ClaimDecision};
+use super::ownership::{OwnershipContext, ClaimDecision};
 use super::revocation::Cause;
 use super::{admin_requests, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};
@@ -31,7 +31,7 @@ async fn claim_account(
     access: Access,
     provider: &str,
 ) -> Result<Result<Access, Refusal>, AccountError> {
-    match ownership::decide_claim(provider, &access, ClaimContext::of(context)) {
+    match ownership::decide_claim(provider, &access, OwnershipContext::of(context)) {
         ClaimDecision::Refuse(reason) => return Ok(Err(Refusal::ForeignAccount(reason))),
         ClaimDecision::Open => return Ok(Ok(access)),
         ClaimDecision::Share => ownership::mark_internal(context).await?,
@@ -71,8 +71,8 @@ pub(crate) async fn provision(
     if !identity.profile.is_empty() && (old_link.is_none() || differs("profile")) {
         fill_vcard(context, &identity.profile).await?;
     }
-    let is_first = old_link == Some(Identity::new(provider, identity.account.clone()).record_element());
-    if differs("password") && !is_first {
+    let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).record_element());
+    if differs("password") && !was_empty_link {
         revocation::raise_generation(context, Cause::Password, AccessChange::default()).await?;
     }
     save_link(context, provider, &new_link).await.map(Ok)

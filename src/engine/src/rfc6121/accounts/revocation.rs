@@ -79,7 +79,7 @@ pub(crate) async fn raise_generation(
 pub(crate) async fn revoke_derived_credentials(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
     context.invalidate_access();
     lifecycle::end_other_sessions(context, || cause.stream_error()).await;
-    devices::revoke_all(context).await?;
+    devices::revoke_all_tokens(context).await?;
     Ok(notify_modules(context, None).await?)
 }
 

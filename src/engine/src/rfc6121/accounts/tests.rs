@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::ownership::{ClaimContext, decide_claim};
+use super::ownership::{OwnershipContext, decide_claim};
 use crate::data::access::Access;
 use crate::data::identity::identity_key;
 use crate::data::provider::{Authenticator, Outcome, Policy, Provider};
@@ -55,7 +55,7 @@ fn the_first_provider_that_knows_the_user_decides() {
 }
 
 #[test]
-fn only_the_owners_password_counts() {
+fn only_the_owning_providers_password_is_accepted() {
     use Outcome::{Accepted, Rejected, Unavailable, Unknown};
     for (owner, external, internal, expected) in [
         ("fixed", Unknown, Accepted(None), "Rejected"),
@@ -115,7 +115,7 @@ fn provider_login_claims_only_the_users_own_account() {
         let links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
         let links = links.map(|name| (identity_key(name), Default::default())).collect();
         let access = Access { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), links, ..Access::default() };
-        let claim_context = ClaimContext { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
+        let claim_context = OwnershipContext { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
         let decided = format!("{:?}", decide_claim(provider, &access, claim_context));
         assert!(decided.starts_with(expected), "{providers}, {facts:?}, {provider}: {decided}");
     }

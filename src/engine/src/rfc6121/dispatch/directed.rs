@@ -22,7 +22,7 @@ pub(super) async fn send_available(
     to: &Jid,
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
-    if needs_record(context, session, to).await {
+    if must_record_recipient(context, session, to).await {
         let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
         if session.directed.len() >= DIRECTED_MAX || bytes > ADDRESS_BYTES_MAX {
             return Err(
@@ -75,7 +75,7 @@ async fn remove_recipient(context: &Context<'_>, session: &Session, entity: &Jid
 }
 
 /// Whether to record `to` as a recipient. Entities that get the unavailable broadcast anyway, and unreachable ones, need no record.
-async fn needs_record(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
+async fn must_record_recipient(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
     if session.directed.contains(to) || destination(context, Some(to)) != Destination::Elsewhere {
         return false;
     }

@@ -17,7 +17,7 @@ use super::presence;
 use super::roster::subscribing;
 use super::routing::decide::match_address;
 use super::routing::deliver::with_stanza_id;
-use super::routing::rules::{AddressMatch, Verdict};
+use super::routing::rules::{AddressMatch, DeliveryAction};
 use super::routing::{
     Destination, bounce, copy, deliver, destination, entity, filter, iq, message, offline, rules, size, store,
 };
@@ -99,17 +99,17 @@ async fn is_intercepted(context: &mut Context<'_>, stanza: &Envelope) -> bool {
 /// Dispatches a stanza addressed to the account (RFC 6121 §8.5).
 async fn apply_delivery_rules(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let sessions = context.sessions();
-    let (situation, targets) = match_address(&stanza, &sessions);
-    match rules::verdict(stanza.kind, situation) {
-        Verdict::ToResource | Verdict::ToAllAccepting => {
+    let (address_match, targets) = match_address(&stanza, &sessions);
+    match rules::action(stanza.kind, address_match) {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting => {
             directed::remove_recipient_on_error(context, &stanza, &targets).await;
             deliver(context, &targets, stanza);
         }
-        Verdict::Answer => iq::answer(context, &stanza, scope(context, &stanza)).await,
-        Verdict::Subscription => Box::pin(subscribing::inbound(context, &stanza)).await,
-        Verdict::Probe => presence::probe(context, &stanza, &sessions).await,
-        Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
-        Verdict::StoreOffline | Verdict::AsBare | Verdict::Ignore => {}
+        DeliveryAction::Answer => iq::answer(context, &stanza, scope(context, &stanza)).await,
+        DeliveryAction::Subscription => Box::pin(subscribing::inbound(context, &stanza)).await,
+        DeliveryAction::Probe => presence::probe(context, &stanza, &sessions).await,
+        DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        DeliveryAction::StoreOffline | DeliveryAction::AsBare | DeliveryAction::Ignore => {}
     }
 }
 
@@ -144,7 +144,7 @@ pub(crate) async fn continue_after_write(
         (Step::Queued { stanza }, Err(error))
             if stanza.kind.may_be_answered() && store::must_queue(context, &stanza) =>
         {
-            store::refuse_unqueued(context, &stanza, error);
+            store::bounce_on_full_queue(context, &stanza, error);
         }
         (Step::Queued { stanza }, _) => match stanza.kind {
             StanzaType::Message(_) => message::deliver_queued(context, stanza).await,
@@ -152,15 +152,15 @@ pub(crate) async fn continue_after_write(
             _ => Box::pin(apply_delivery_rules(context, stanza)).await,
         },
         (Step::Duplicate { stanza, keys }, outcome) => {
-            store::duplicate_resolved(context, &stanza, keys, outcome.is_ok())
+            store::complete_duplicate(context, &stanza, keys, outcome.is_ok())
         }
         (Step::MarkedOffline { stanza }, Ok(())) => copy::notify_watchers(context, &stanza).await,
         (Step::MarkedOffline { stanza }, Err(error)) => offline::handle_restore_failure(context, &stanza, error),
         // This leader was deposed. The stanza is retransmitted to the next leader.
-        (Step::EntitySend { .. } | Step::EntityPost { .. }, Err(StoreError::Fenced)) => {}
-        (Step::EntitySend { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
-        (Step::EntityPost { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
-        (Step::EntityPost { cause, entry, .. }, Err(error)) => entity::post_failed(context, &cause, entry, error),
+        (Step::EntityStanzasQueued { .. } | Step::EntityMessageStored { .. }, Err(StoreError::Fenced)) => {}
+        (Step::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
+        (Step::EntityMessageStored { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
+        (Step::EntityMessageStored { cause, entry, .. }, Err(error)) => entity::handle_post_failure(context, &cause, entry, error),
     }
 }
 

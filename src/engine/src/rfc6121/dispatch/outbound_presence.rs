@@ -13,7 +13,7 @@ use crate::rfc6121::roster::subscribing;
 use crate::rfc6121::routing::bounce;
 
 /// The maximum size of a presence. Every router of the shard and every joined room keeps a copy for as long as it is current.
-const BYTES_MAX: usize = 16 * 1024;
+const PRESENCE_BYTES_MAX: usize = 16 * 1024;
 
 /// Handles a presence stanza from a session's client.
 pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mut stanza: Arc<Envelope>) {
@@ -28,7 +28,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
         }
     }
     let outcome = match (kind, &stanza.to) {
-        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > BYTES_MAX => {
+        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > PRESENCE_BYTES_MAX => {
             Err(StanzaError::new(Condition::PolicyViolation).with_text("The presence is larger than 16 KiB."))
         }
         (PresenceType::Available, None) => broadcast::handle_available(context, session, stanza.clone()).await,

@@ -12,14 +12,14 @@ pub(super) fn parse(presence: &Envelope) -> Result<i8, StanzaError> {
     if !presence.content.windows(b"priority".len()).any(|bytes| bytes == b"priority") {
         return Ok(0);
     }
-    let bad = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);
-    let element = presence.to_element().map_err(|_| bad("the presence can't be read"))?;
+    let bad_request = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);
+    let element = presence.to_element().map_err(|_| bad_request("the presence can't be read"))?;
     let mut priorities = element.children().filter(|child| child.is(ns::CLIENT, "priority"));
     let Some(priority) = priorities.next() else { return Ok(0) };
     if priorities.next().is_some() {
-        return Err(bad("more than one priority"));
+        return Err(bad_request("more than one priority"));
     }
-    priority.text().trim().parse().map_err(|_| bad("The priority must be an integer from -128 to 127."))
+    priority.text().trim().parse().map_err(|_| bad_request("The priority must be an integer from -128 to 127."))
 }
 
 #[cfg(test)]

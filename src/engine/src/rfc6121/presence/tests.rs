@@ -58,13 +58,13 @@ fn resources_of_one_account_see_each_other() {
 /// RFC 6121 §4.5.2: contacts get unavailable presence both when the client sends it and when its connection is lost.
 #[test]
 fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
-    for lost in [false, true] {
+    for is_connection_lost in [false, true] {
         let world = world_with_mutual_subscription();
         let juliet = world.online("juliet@example.com/balcony");
         let field = world.online("romeo@example.net/field");
         let orchard = world.online("romeo@example.net/orchard");
         world.forget_received();
-        if lost {
+        if is_connection_lost {
             orchard.disconnects();
         } else {
             orchard.sends("<presence type='unavailable'/>");
@@ -73,7 +73,7 @@ fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
         juliet.receives("<presence type='unavailable' from='romeo@example.net/orchard' to='juliet@example.com'/>");
         field.receives("<presence type='unavailable' from='romeo@example.net/orchard'/>");
         world.nobody_receives_anything();
-        if !lost {
+        if !is_connection_lost {
             orchard.disconnects();
             world.nobody_receives_anything();
         }
@@ -94,7 +94,7 @@ fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
 /// §4.6: a non-contact receives directed presence, and later the unavailable presence.
 #[test]
 fn directed_presence_recipient_later_gets_unavailable_presence() {
-    for lost in [false, true] {
+    for is_connection_lost in [false, true] {
         let world = World::new(Vec::new());
         let juliet = world.online("juliet@example.com/balcony");
         let nurse = world.online("nurse@example.com/hall");
@@ -105,7 +105,7 @@ fn directed_presence_recipient_later_gets_unavailable_presence() {
         nurse.receives("<presence from='romeo@example.net/orchard' to='nurse@example.com'/>");
         romeo.sends("<presence to='nurse@example.com' type='unavailable'/>");
         nurse.receives("<presence from='romeo@example.net/orchard' type='unavailable'/>");
-        if lost {
+        if is_connection_lost {
             romeo.disconnects();
         } else {
             romeo.sends("<presence type='unavailable'/>");
@@ -132,7 +132,7 @@ fn contact_with_directed_presence_gets_unavailable_only_once() {
 }
 
 #[test]
-fn an_entity_that_answers_directed_presence_with_an_error_is_forgotten() {
+fn error_reply_removes_directed_presence_recipient() {
     let world = World::new(Vec::new());
     world.remote_domain("rooms.example");
     let romeo = world.online("romeo@example.net/orchard");

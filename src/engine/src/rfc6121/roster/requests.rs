@@ -19,7 +19,7 @@ const NAME_BYTES_MAX: usize = 1023;
 /// The maximum number of groups per item.
 const GROUPS_MAX: usize = 100;
 /// The size budget per item, for its address, name and groups. It is an average over a full roster.
-const ITEM_BYTES: usize = 512;
+const AVERAGE_ITEM_BYTES: usize = 512;
 
 /// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
 pub(crate) fn register(hooks: &mut Hooks) {
@@ -82,11 +82,11 @@ async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> I
     item.name = requested.name;
     // Clients echo the names of shared groups in every roster set, so filter those out of the user's own groups.
     let shared = groups::current(context).await?;
-    let is_own = |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
-    item.groups = requested.groups.into_iter().filter(is_own).collect();
+    let is_personal_group = |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
+    item.groups = requested.groups.into_iter().filter(is_personal_group).collect();
     item.listed = true;
     check_size(context, &item).await?;
-    save(context, item).await?.or_repeat_if_retransmitted(context, &requested.jid, stanza).send(context);
+    save(context, item).await?.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
     Ok(None)
 }
 
@@ -94,7 +94,7 @@ async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> I
 async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let size =
         |it: &RosterItem| it.contact.as_str().len() + it.name.iter().chain(&it.groups).map(String::len).sum::<usize>();
-    let limit = context.settings.roster_items_max.max(3_000).saturating_mul(ITEM_BYTES);
+    let limit = context.settings.roster_items_max.max(3_000).saturating_mul(AVERAGE_ITEM_BYTES);
     let roster = context.account.roster(context.ports).await?;
     let before = roster.get(&item.contact).filter(|it| it.listed).map_or(0, size);
     if size(item) > before
@@ -138,7 +138,7 @@ async fn remove(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -
             return Err(Condition::ItemNotFound.into());
         }
         subscribing::cancel_retransmitted(context, &requested.jid);
-        Push::NONE.or_repeat_if_retransmitted(context, &requested.jid, stanza).send(context);
+        Push::NONE.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
         return Ok(None);
     };
     let push = save(context, RosterItem::new(requested.jid)).await?;

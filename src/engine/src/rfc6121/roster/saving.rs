@@ -56,7 +56,7 @@ impl Push {
 
     /// Pushes the contact's current item even if nothing changed, provided that the stanza `cause` is a
     /// [retransmission](Flags::MAYBE_APPLIED). Its first copy may have changed the item without a push.
-    pub(crate) fn or_repeat_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
+    pub(crate) fn or_resend_if_retransmitted(self, context: &Context<'_>, contact: &Jid, cause: &Envelope) -> Self {
         let repeat = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
             let shown = roster.get(contact).and_then(RosterItem::to_client_item);
@@ -97,7 +97,7 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 /// Rejects adding an item to a full roster (T33).
 pub(crate) async fn check_roster_capacity(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
-    if !item.listed && context.account.roster(context.ports).await?.count(true) >= limit {
+    if !item.listed && context.account.roster(context.ports).await?.count_by_listed(true) >= limit {
         return Err(
             StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} items"))
         );

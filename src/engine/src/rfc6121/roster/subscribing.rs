@@ -65,20 +65,20 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
     if after.listed {
         check_roster_capacity(context, &before).await?;
     }
-    let push = save(context, after).await?.or_repeat_if_retransmitted(context, &contact, stanza);
-    let may_have_forwarded = is_repeated(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
+    let push = save(context, after).await?.or_resend_if_retransmitted(context, &contact, stanza);
+    let may_have_forwarded = is_retransmitted(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
     if forward == Forward::Yes || may_have_forwarded {
         context.ports.relay(Arc::new(with_bare_addresses(stanza, context.account.jid.clone(), contact.clone())));
     }
     push.send(context);
-    update_visibility(context, &contact, State::of(&before), next);
+    send_presence_for_transition(context, &contact, State::of(&before), next);
     if forward == Forward::No && may_have_forwarded {
-        repeat_visibility(context, &contact, next);
+        resend_presence_for_state(context, &contact, next);
     }
     Ok(())
 }
 
-fn is_repeated(stanza: &Envelope) -> bool {
+fn is_retransmitted(stanza: &Envelope) -> bool {
     stanza.flags.has(Flags::MAYBE_APPLIED)
 }
 
@@ -124,34 +124,34 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     let (limit, is_foreign) = (context.settings.roster_items_max, contact.domain() != context.account.jid.domain());
     let roster = context.account.roster(context.ports).await?;
     // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
-    let of_its_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
-    let full = roster.count(false) >= limit || (is_foreign && of_its_domain().count() >= limit.div_ceil(4).max(100));
+    let requests_from_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
+    let is_at_request_limit = roster.count_by_listed(false) >= limit || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
     let before = State::of(&item);
     let (forward, pending) = before.inbound(Request::Subscribe);
-    if before.is_contact_subscribed() && is_repeated(stanza) {
-        resend_reply(context, Request::Subscribed, &contact);
-        Push::NONE.or_repeat_if_retransmitted(context, &contact, stanza).send(context);
-        repeat_visibility(context, &contact, before);
+    if before.is_contact_subscribed() && is_retransmitted(stanza) {
+        resend_subscription_stanza(context, Request::Subscribed, &contact);
+        Push::NONE.or_resend_if_retransmitted(context, &contact, stanza).send(context);
+        resend_presence_for_state(context, &contact, before);
         return Ok(());
     }
     if before.is_contact_subscribed() {
-        send_reply(context, Request::Subscribed, &contact);
+        send_subscription_stanza(context, Request::Subscribed, &contact);
         return Ok(());
     }
     if item.approved {
         let (_, next) = pending.outbound(Request::Subscribed);
         item.set_state(next, Bytes::new);
         let push = save(context, item).await?;
-        send_reply(context, Request::Subscribed, &contact);
+        send_subscription_stanza(context, Request::Subscribed, &contact);
         push.send(context);
-        update_visibility(context, &contact, before, next);
+        send_presence_for_transition(context, &contact, before, next);
         return Ok(());
     }
-    if (forward == Forward::No && !is_repeated(stanza)) || !context.account.exists(context.ports).await? {
+    if (forward == Forward::No && !is_retransmitted(stanza)) || !context.account.exists(context.ports).await? {
         return Ok(());
     }
-    if !item.listed && full {
+    if !item.listed && is_at_request_limit {
         tracing::info!(account = %context.account.jid, "dropped a subscription request: the account has too many pending requests");
         return Ok(());
     }
@@ -174,19 +174,19 @@ async fn handle_state_change(
     let before = State::of(&item);
     let (forward, next) = before.inbound(request);
     let may_have_forwarded =
-        is_repeated(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
+        is_retransmitted(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
     if forward == Forward::No && !may_have_forwarded {
         return Ok(());
     }
     item.set_state(next, Bytes::new);
-    let push = save(context, item).await?.or_repeat_if_retransmitted(context, &contact, stanza);
+    let push = save(context, item).await?.or_resend_if_retransmitted(context, &contact, stanza);
     let interested = context.sessions().into_iter().filter(|session| session.interested);
     let stanza = with_bare_addresses(stanza, contact.clone(), context.account.jid.clone());
     deliver(context, &interested.collect::<Sessions>(), Arc::new(stanza));
     push.send(context);
-    update_visibility(context, &contact, before, next);
+    send_presence_for_transition(context, &contact, before, next);
     if forward == Forward::No && request == Request::Unsubscribe {
-        repeat_visibility(context, &contact, next);
+        resend_presence_for_state(context, &contact, next);
     }
     Ok(())
 }
@@ -196,24 +196,24 @@ pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
     let state = State::of(item);
     let Some(contact) = item.contact.as_bare() else { return };
     if is_subscribed_to_contact(item) || state.pending_out() {
-        send_reply(context, Request::Unsubscribe, &contact);
+        send_subscription_stanza(context, Request::Unsubscribe, &contact);
     }
     if state.is_contact_subscribed() || state.pending_in() {
-        send_reply(context, Request::Unsubscribed, &contact);
+        send_subscription_stanza(context, Request::Unsubscribed, &contact);
     }
-    update_visibility(context, &contact, state, State::None);
+    send_presence_for_transition(context, &contact, state, State::None);
 }
 
 /// Like `cancel`, for when an earlier leader may have removed the contact and the previous state is unknown.
 pub(super) fn cancel_retransmitted(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
-    resend_reply(context, Request::Unsubscribe, &contact);
-    resend_reply(context, Request::Unsubscribed, &contact);
-    repeat_visibility(context, &contact, State::None);
+    resend_subscription_stanza(context, Request::Unsubscribe, &contact);
+    resend_subscription_stanza(context, Request::Unsubscribed, &contact);
+    resend_presence_for_state(context, &contact, State::None);
 }
 
 /// Sends the current presence to a new subscriber (§3.1.5), and unavailable presence to a former one (§3.2.2).
-fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
+fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before: State, now: State) {
     match (before.is_contact_subscribed(), now.is_contact_subscribed()) {
         (false, true) => {
             send_presence_to(context, contact);
@@ -225,7 +225,7 @@ fn update_visibility(context: &Context<'_>, contact: &BareJid, before: State, no
 
 /// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been subscribed, so it must not
 /// learn of the user's resources (T31).
-fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
+fn resend_presence_for_state(context: &Context<'_>, contact: &BareJid, now: State) {
     if now.is_contact_subscribed() || groups::cached(context).contains(contact) {
         send_presence_to(context, contact);
     } else {
@@ -234,12 +234,12 @@ fn repeat_visibility(context: &Context<'_>, contact: &BareJid, now: State) {
 }
 
 /// Sends a subscription stanza on the user's behalf.
-fn send_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
+fn send_subscription_stanza(context: &Context<'_>, request: Request, contact: &BareJid) {
     send_on_behalf(context, Envelope::new(request.kind()), contact);
 }
 
 /// Like `send_subscription_stanza`, for a stanza that an earlier leader may already have sent.
-fn resend_reply(context: &Context<'_>, request: Request, contact: &BareJid) {
+fn resend_subscription_stanza(context: &Context<'_>, request: Request, contact: &BareJid) {
     send_on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
 }
 

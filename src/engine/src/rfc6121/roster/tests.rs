@@ -26,7 +26,7 @@ fn roster(items: &str) -> String {
     format!("<iq type='result' id='get'><query xmlns='jabber:iq:roster'>{items}</query></iq>")
 }
 
-fn refusal(item: &str, kind: &str, condition: &str) -> String {
+fn set_error(item: &str, kind: &str, condition: &str) -> String {
     format!(
         "<iq type='error' id='set'><query xmlns='jabber:iq:roster'>{item}</query><error type='{kind}'>\
          <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>"
@@ -108,7 +108,7 @@ fn invalid_roster_set_is_refused() {
     let romeo = world.online("romeo@example.net/orchard");
     for (item, kind, condition) in cases {
         romeo.sends(&set(&item));
-        romeo.receives(&refusal(&item, kind, condition));
+        romeo.receives(&set_error(&item, kind, condition));
     }
     assert_eq!(stored_roster(&world, ROMEO), []);
     world.nobody_receives_anything();
@@ -116,7 +116,7 @@ fn invalid_roster_set_is_refused() {
 
 /// §2.6: a client that has the current version gets an empty result.
 #[test]
-fn a_roster_has_a_version_that_grows_with_each_visible_change() {
+fn roster_version_increases_with_each_visible_change() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let get = |version: &str| {
@@ -282,7 +282,7 @@ fn subscription_can_be_pre_approved_and_revoked() {
 
 /// T30, §A.3: unsolicited approvals change nothing.
 #[test]
-fn an_approval_that_was_not_asked_for_is_ignored() {
+fn unsolicited_subscription_approval_is_ignored() {
     let world = World::new(Vec::new());
     world.remote_domain("capulet.example");
     let romeo = world.online("romeo@example.net/orchard");
@@ -322,7 +322,7 @@ fn roster_is_unchanged_while_store_is_unavailable() {
     let before = stored_roster(&world, ROMEO);
     world.store().set_unavailable(true);
     romeo.sends(&set("<item jid='juliet@example.com' subscription='remove'/>"));
-    romeo.receives(&refusal("<item jid='juliet@example.com' subscription='remove'/>", "wait", "resource-constraint"));
+    romeo.receives(&set_error("<item jid='juliet@example.com' subscription='remove'/>", "wait", "resource-constraint"));
     romeo.sends("<presence type='unsubscribe' to='juliet@example.com' id='p'/>");
     romeo.receives(
         "<presence type='error' from='juliet@example.com' id='p'><error type='wait'>\
@@ -347,7 +347,7 @@ fn roster_items_and_pending_requests_are_limited() {
     }
     world.forget_received();
     romeo.sends(&set("<item jid='c@example.com'/>"));
-    romeo.receives(&refusal("<item jid='c@example.com'/>", "modify", "policy-violation"));
+    romeo.receives(&set_error("<item jid='c@example.com'/>", "modify", "policy-violation"));
     romeo.sends("<presence type='subscribe' to='d@example.com' id='p'/>");
     romeo.receives(
         "<presence type='error' from='d@example.com' id='p'><error type='modify'>\

@@ -39,9 +39,9 @@ pub(super) async fn notify_stored_offline(context: &mut Context<'_>, stanza: Arc
         vec![("account", context.account.jid.to_string()), ("sender", address(&stanza.from)), ("body", body)]
     });
     notify_watchers(context, &stanza).await;
-    let (declining, targets): (Sessions, Sessions) =
+    let (negative_priority_sessions, targets): (Sessions, Sessions) =
         context.sessions().into_iter().partition(|session| session.declines_messages());
-    if !declining.is_empty() {
+    if !negative_priority_sessions.is_empty() {
         notify_delivered(context, stanza, targets).await;
     }
 }

@@ -6,7 +6,7 @@ use vesta_xmpp::payload::stanza_id::StanzaId;
 use vesta_xmpp::{Envelope, Jid, MessageType, StanzaError, StanzaType};
 
 use super::rules;
-use super::rules::{AddressMatch, Verdict};
+use super::rules::{AddressMatch, DeliveryAction};
 use crate::api::hooks::{Context, Flow, UndeliverableMessage};
 use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
@@ -83,15 +83,15 @@ pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> Recip
 
 /// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions
 /// that have already fetched the message from the archive are excluded.
-pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (Verdict, Sessions) {
-    let (situation, targets) = match_address(stanza, &context.sessions());
-    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && situation == AddressMatch::NoMatch;
-    let verdict = if accepted { Verdict::AsBare } else { rules::verdict(stanza.kind, situation) };
-    let (verdict, mut targets) = resolve_as_bare(context, stanza, verdict, targets);
+pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (DeliveryAction, Sessions) {
+    let (address_match, targets) = match_address(stanza, &context.sessions());
+    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && address_match == AddressMatch::NoMatch;
+    let action = if accepted { DeliveryAction::AsBare } else { rules::action(stanza.kind, address_match) };
+    let (action, mut targets) = resolve_as_bare(context, stanza, action, targets);
     if targets.iter().any(|session| has_read_from_archive(session, stanza)) && is_archived(context, stanza) {
         targets.retain(|session| !has_read_from_archive(session, stanza));
     }
-    (verdict, targets)
+    (action, targets)
 }
 
 /// Whether the session's client has read past the message in the archive. Delivering it now would be out of order (P3).
@@ -104,19 +104,19 @@ fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
 pub(super) fn resolve_as_bare(
     context: &Context<'_>,
     stanza: &Envelope,
-    verdict: Verdict,
+    action: DeliveryAction,
     targets: Sessions,
-) -> (Verdict, Sessions) {
-    match verdict {
-        Verdict::ToResource | Verdict::ToAllAccepting => (verdict, targets),
-        Verdict::AsBare => {
+) -> (DeliveryAction, Sessions) {
+    match action {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting => (action, targets),
+        DeliveryAction::AsBare => {
             let recipients: Sessions =
                 context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
-            let situation =
+            let address_match =
                 if recipients.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted };
-            (rules::verdict(stanza.kind, situation), recipients)
+            (rules::action(stanza.kind, address_match), recipients)
         }
-        _ => (verdict, Sessions::new()),
+        _ => (action, Sessions::new()),
     }
 }
 

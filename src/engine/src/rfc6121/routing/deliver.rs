@@ -7,7 +7,7 @@ use vesta_xmpp::{Envelope, Flags, StanzaError};
 
 use super::copy;
 use super::decide::select_recipients;
-use super::rules::Verdict;
+use super::rules::DeliveryAction;
 use crate::api::hooks::Context;
 use crate::data::message_store::{StoredId, attach_id};
 use crate::data::session::{Session, SessionKey};
@@ -59,14 +59,14 @@ pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, e
 
 /// Delivers a message to the sessions that accept it now, and notifies the modules. If no session accepts it, the caller must act on the
 /// returned action.
-pub(super) async fn deliver_to_recipients(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Verdict {
-    let (verdict, targets) = select_recipients(context, stanza);
+pub(super) async fn deliver_to_recipients(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> DeliveryAction {
+    let (action, targets) = select_recipients(context, stanza);
     if !targets.is_empty() {
         deliver(context, &targets, stanza.clone());
         copy::notify_delivered(context, stanza.clone(), targets).await;
         copy::notify_watchers(context, stanza).await;
     }
-    verdict
+    action
 }
 
 impl Context<'_> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use super::deliver::bounce;
-use super::keys::dedup_keys_of_cause;
+use super::keys::entity_message_dedup_keys;
 use super::store::{NewEntry, append, enqueue, recent_messages};
 use crate::api::hooks::Context;
 use crate::data::delivery_class::DeliveryClass;
@@ -24,9 +24,9 @@ pub(crate) async fn post(
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
     context.limits().check_message(stored_form)?;
     context.account.load_message_store(context.ports).await?;
-    let keys = dedup_keys_of_cause(context, cause);
-    if let Some(first) = recent_messages(context).find(keys) {
-        if context.account.message_store.is_entry_pending(first) {
+    let keys = entity_message_dedup_keys(context, cause);
+    if let Some(first_copy_id) = recent_messages(context).find(keys) {
+        if context.account.message_store.is_entry_pending(first_copy_id) {
             enqueue(context, None, Step::Duplicate { stanza: cause.clone(), keys });
         }
         return Ok(None);
@@ -38,17 +38,17 @@ pub(crate) async fn post(
         let mut message = message;
         attach_id(&mut message, &owner, ids, entry.id, true);
         let message = posted.insert(Arc::new(message)).clone();
-        Step::EntityPost { outgoing: Outgoing { stanza: message, to }, cause: cause.clone(), entry: entry.id }
+        Step::EntityMessageStored { outgoing: Outgoing { stanza: message, to }, cause: cause.clone(), entry: entry.id }
     })?;
     Ok(posted)
 }
 
 /// Handles a failed write of [`post`]: bounces the stanza that caused it.
-pub(crate) fn post_failed(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
-    let keys = dedup_keys_of_cause(context, cause);
+pub(crate) fn handle_post_failure(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
+    let keys = entity_message_dedup_keys(context, cause);
     recent_messages(context).forget(entry, keys);
     // The entity's cached state may already reflect the failed message, so drop the cache to force a reload.
-    context.account.forget_modules();
+    context.account.clear_module_caches();
     bounce(context, cause, &error.into());
 }
 
@@ -59,7 +59,7 @@ impl Context<'_> {
             return;
         }
         if self.account.message_store.has_pending_writes() {
-            return enqueue(self, None, Step::EntitySend { outgoing, cause: cause.clone() });
+            return enqueue(self, None, Step::EntityStanzasQueued { outgoing, cause: cause.clone() });
         }
         send_outgoing(self, &outgoing);
     }

@@ -12,7 +12,7 @@ pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashe
 }
 
 /// The deduplication keys of an entity's message. They are the keys of the stanza that caused it, whatever that stanza's type.
-pub(super) fn dedup_keys_of_cause(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
+pub(super) fn entity_message_dedup_keys(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
     DedupHashes { ingress: context.ports.ingress(), origin: origin_key(context, cause, Jid::as_str) }
 }
 

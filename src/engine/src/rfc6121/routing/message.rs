@@ -11,9 +11,9 @@ use super::decide::{
 };
 use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_id};
 use super::keys::{direct_message_key, private_message_key};
-use super::rules::Verdict;
+use super::rules::DeliveryAction;
 use super::store::{
-    NewEntry, append, is_behind_message_without_id, is_duplicate, must_queue, queue_behind_writes, recent_messages,
+    NewEntry, append, has_earlier_message_without_id, is_duplicate, must_queue, queue_behind_writes, recent_messages,
     redeliver, with_origin_key,
 };
 use super::{copy, offline, rules, store};
@@ -64,12 +64,12 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
 
 /// Routes a message that is addressed to the account, following RFC 6121 §8.
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let (situation, targets) = match_address(&stanza, &context.sessions());
-    let verdict = rules::verdict(stanza.kind, situation);
+    let (address_match, targets) = match_address(&stanza, &context.sessions());
+    let action = rules::action(stanza.kind, address_match);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         // The room has already stored and ordered a groupchat message.
-        return match verdict {
-            Verdict::ToResource => {
+        return match action {
+            DeliveryAction::ToResource => {
                 deliver(context, &targets, stanza.clone());
                 copy::notify_watchers(context, &stanza).await;
             }
@@ -84,14 +84,14 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         }
         return;
     }
-    let recipient_state = match resolve_as_bare(context, &stanza, verdict, targets) {
-        (Verdict::ToResource | Verdict::ToAllAccepting, targets) => RecipientState::of(&targets),
-        (Verdict::StoreOffline, _) => match context.account.exists(context.ports).await {
+    let recipient_state = match resolve_as_bare(context, &stanza, action, targets) {
+        (DeliveryAction::ToResource | DeliveryAction::ToAllAccepting, targets) => RecipientState::of(&targets),
+        (DeliveryAction::StoreOffline, _) => match context.account.exists(context.ports).await {
             Ok(true) => RecipientState::NoSession,
             Ok(false) => return handle_missing_account(context, stanza).await,
             Err(error) => return bounce(context, &stanza, &error.into()),
         },
-        (Verdict::Bounce, _) => return bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        (DeliveryAction::Bounce, _) => return bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => return,
     };
     let mut event = InboundMessage { stanza, archived: false };
@@ -118,30 +118,30 @@ async fn store_or_deliver(
 ) -> Result<(), StanzaError> {
     context.limits().check_message(&stanza)?;
     let mut keys = DedupHashes { ingress: None, origin: direct_message_key(context, &stanza) };
-    if archived || recipient_state != RecipientState::Accepting || offline::has_had_offline(context).await? {
+    if archived || recipient_state != RecipientState::Accepting || offline::has_recent_offline_messages(context).await? {
         context.account.load_message_store(context.ports).await?;
         keys.ingress = context.ports.ingress();
     }
     if is_duplicate(context, &stanza, keys, archived) {
         return Ok(());
     }
-    if archived && let Some(shared) = private_message_key(context, &stanza) {
-        if let Some(first) = recent_messages(context).find(DedupHashes { ingress: Some(shared), origin: None }) {
+    if archived && let Some(shared_key) = private_message_key(context, &stanza) {
+        if let Some(first_copy_id) = recent_messages(context).find(DedupHashes { ingress: Some(shared_key), origin: None }) {
             // The copy for another device has already been stored.
-            recent_messages(context).insert(first, keys);
+            recent_messages(context).insert(first_copy_id, keys);
             let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
-            redeliver(context, &stanza, MessageDirection::In, first, step);
+            redeliver(context, &stanza, MessageDirection::In, first_copy_id, step);
             return Ok(());
         }
         // A room's stanzas have no ingress id, so store the key that all copies share in that field, where a new leader finds it.
-        keys.ingress = Some(shared);
+        keys.ingress = Some(shared_key);
     }
     // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So
     // postpone the check if this message must first wait for a write.
-    let is_decided_later = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
+    let defer_order_check = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
     let is_deliverable = recipient_state != RecipientState::NoSession
-        && (is_decided_later || !offline::would_overtake(context, &stanza, recipient_state).await?);
-    if !archived && must_queue(context, &stanza) && (is_deliverable || is_behind_message_without_id(context, &stanza)) {
+        && (defer_order_check || !offline::would_be_out_of_order(context, &stanza, recipient_state).await?);
+    if !archived && must_queue(context, &stanza) && (is_deliverable || has_earlier_message_without_id(context, &stanza)) {
         queue_behind_writes(context, stanza);
         return Ok(());
     }
@@ -178,9 +178,9 @@ pub(crate) async fn deliver_after_write(
     if !is_offline {
         // A message that cannot be stored offline is delivered out of order instead.
         let was_restored =
-            offline::is_overtaking(context, &stanza).await && offline::restore_offline(context, &stanza).await;
+            offline::must_wait_for_offline(context, &stanza).await && offline::restore_offline(context, &stanza).await;
         if !was_restored {
-            if let Verdict::ToResource | Verdict::ToAllAccepting = deliver_to_recipients(context, &stanza).await {
+            if let DeliveryAction::ToResource | DeliveryAction::ToAllAccepting = deliver_to_recipients(context, &stanza).await {
                 return;
             }
             offline::restore_offline(context, &stanza).await;
@@ -191,13 +191,13 @@ pub(crate) async fn deliver_after_write(
 
 /// Delivers an unstored message that was queued behind its sender's earlier ones, or stores it offline.
 pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let verdict = match offline::is_overtaking(context, &stanza).await {
-        true => Verdict::StoreOffline,
+    let action = match offline::must_wait_for_offline(context, &stanza).await {
+        true => DeliveryAction::StoreOffline,
         false => deliver_to_recipients(context, &stanza).await,
     };
-    match verdict {
-        Verdict::StoreOffline => offline::store_unarchived(context, &stanza, false).await,
-        Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+    match action {
+        DeliveryAction::StoreOffline => offline::store_unarchived(context, &stanza, false).await,
+        DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => {}
     }
 }
@@ -207,8 +207,8 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // The client can fetch the message from the room's archive.
     }
-    let went_to_all = !is_last_copy && select_recipients(context, &stanza).0 == Verdict::ToAllAccepting;
-    if !went_to_all {
+    let was_sent_to_all_sessions = !is_last_copy && select_recipients(context, &stanza).0 == DeliveryAction::ToAllAccepting;
+    if !was_sent_to_all_sessions {
         offline::reroute_undelivered(context, stanza).await;
     }
 }

@@ -18,8 +18,8 @@ use vesta_xmpp::{Envelope, Flags, Jid, MessageType, StanzaError, StanzaType};
 use super::decide::{OfflineDecision, RecipientState, decide_offline, is_archived, recipient_state, select_recipients};
 use super::deliver::{bounce, deliver, deliver_to_recipients, with_delay_stamp};
 use super::keys::{dedup_keys, direct_message_key};
-use super::rules::Verdict;
-use super::store::{NewEntry, append, count_offline, serialize, submit};
+use super::rules::DeliveryAction;
+use super::store::{NewEntry, append, record_offline_message, serialize, submit};
 use crate::api::hooks::{Context, Direction};
 use crate::data::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use crate::data::session::{Session, SessionKey};
@@ -33,20 +33,20 @@ const PAGE_BYTES: usize = 512 * 1024;
 
 /// Whether a message would be delivered before offline messages of the same sender (P3), and so must be stored behind them. For a resource
 /// without presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
-pub(super) async fn would_overtake(
+pub(super) async fn would_be_out_of_order(
     context: &mut Context<'_>,
     stanza: &Envelope,
     recipient_state: RecipientState,
 ) -> Result<bool, StoreError> {
     // Other types are never stored offline (RFC 6121 §8.5.2.2.1).
     let may_be_stored_offline = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
-    if recipient_state == RecipientState::Accepting && has_had_offline(context).await? {
+    if recipient_state == RecipientState::Accepting && has_recent_offline_messages(context).await? {
         schedule_flush(context);
     }
     let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
-    let may_overtake =
+    let may_be_out_of_order =
         recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
-    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_overtake) else { return Ok(false) };
+    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_be_out_of_order) else { return Ok(false) };
     if context.account.offline_messages(context.ports).await? == 0 {
         return Ok(false);
     }
@@ -72,8 +72,8 @@ fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
 /// Sends a resource without presence the offline messages that must precede `stanza`: the older ones from the same sender to the same full
 /// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
-    let pair = context.ports.recent().hash_key((from, &stanza.to));
-    if context.account.message_store.is_flushed(pair) {
+    let sender_recipient_hash = context.ports.recent().hash_key((from, &stanza.to));
+    if context.account.message_store.is_known_without_offline(sender_recipient_hash) {
         return Ok(true);
     }
     if context.account.message_store.has_pending_offline_from(from) {
@@ -87,14 +87,14 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
     let before = Some(StoredId(stanza.stored_id()))
         .filter(|id| *id > StoredId(0))
         .or(context.account.message_store.first_live_inbound_id(from));
-    let (mut query, mut none_remains) = (offline_query(from, PAGE_SIZE), true);
+    let (mut query, mut is_fully_flushed) = (offline_query(from, PAGE_SIZE), true);
     loop {
         let page = context.ports.store().log_page(&context.account.jid, &query).await?;
         let is_last = page.len() < PAGE_SIZE as usize;
         query.after = page.last().map(|message| message.id);
         let is_older = |message: &StoredMessage| before.is_none_or(|before| message.id < before);
         let (mut older, newer): (Vec<_>, Vec<_>) = page.into_iter().filter(is_for_resource).partition(is_older);
-        none_remains &= newer.is_empty();
+        is_fully_flushed &= newer.is_empty();
         let is_truncated = truncate_page(&mut older);
         if is_truncated {
             query.after = older.last().map(|message| message.id);
@@ -103,10 +103,10 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
             if !context.ports.has_capacity(&targets) {
                 return Ok(false);
             }
-            none_remains &= flush_page(context, &targets, &older).await?;
+            is_fully_flushed &= flush_page(context, &targets, &older).await?;
         }
         if is_last && !is_truncated {
-            context.account.message_store.set_flushed(none_remains.then_some(pair));
+            context.account.message_store.set_pair_without_offline(is_fully_flushed.then_some(sender_recipient_hash));
             return Ok(true);
         }
     }
@@ -130,7 +130,7 @@ async fn flush_page(
 }
 
 /// Whether the account has had offline messages recently. If so, a new message may be a duplicate of one, or may have to follow one.
-pub(super) async fn has_had_offline(context: &mut Context<'_>) -> Result<bool, StoreError> {
+pub(super) async fn has_recent_offline_messages(context: &mut Context<'_>) -> Result<bool, StoreError> {
     // No module stores messages offline.
     if context.hooks.undeliverable_message.is_empty() {
         return Ok(false);
@@ -176,13 +176,13 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
 
 /// Whether a message that is about to be delivered must wait behind its sender's offline messages ([`would_be_out_of_order`]). Returns
 /// `true` if the store query fails.
-pub(super) async fn is_overtaking(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+pub(super) async fn must_wait_for_offline(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
     if context.account.message_store.offline_count() == 0 {
         return false;
     }
     let recipient_state = recipient_state(context, stanza);
-    would_overtake(context, stanza, recipient_state).await.unwrap_or(true)
+    would_be_out_of_order(context, stanza, recipient_state).await.unwrap_or(true)
 }
 
 /// Stores an accepted, unarchived message offline if that is allowed. `is_returned` is set if a session ended without acking the message.
@@ -242,7 +242,7 @@ pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Enve
         waiting: true,
         stanza: serialize(stanza),
     };
-    count_offline(context, stanza);
+    record_offline_message(context, stanza);
     let changes = vec![Change::Log(restored), Change::LogWait(id)];
     submit(
         context,
@@ -263,7 +263,7 @@ pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session
         return;
     }
     // This step comes first, because it works without the database.
-    share_detached_messages(context, session).await;
+    copy_detached_sessions_messages(context, session).await;
     let flush = async {
         load_if_available(context).await?;
         if context.account.message_store.offline_count() > 0 {
@@ -299,7 +299,7 @@ fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
 }
 
 /// Copies the unacked messages of the account's detached sessions to `session`, because the detached ones may never be resumed (XEP-0198).
-async fn share_detached_messages(context: &mut Context<'_>, session: &Session) {
+async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Session) {
     let stanzas = context.ports.share(&context.account.jid);
     for stanzas in stanzas.chunks(PAGE_SIZE as usize) {
         let ids = stanzas.iter().map(|stanza| StoredId(stanza.stored_id())).filter(|id| *id > StoredId(0)).collect();
@@ -449,12 +449,12 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
 /// Truncates a page to about [`PAGE_BYTES`]. Returns whether any message was removed.
 fn truncate_page(page: &mut Vec<StoredMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
-    let fitting = page.iter().take_while(|message| {
+    let within_limit = page.iter().take_while(|message| {
         let has_capacity = bytes < PAGE_BYTES;
         bytes += message.stanza.len();
         has_capacity
     });
-    page.truncate(fitting.count());
+    page.truncate(within_limit.count());
     page.len() < all
 }
 
@@ -464,8 +464,8 @@ async fn finish_pending_writes(context: &mut Context<'_>, session: SessionKey) -
     if !context.account.message_store.has_pending_writes() {
         return Ok(());
     }
-    let is_alone = !context.sessions().iter().any(|other| other.key != session && other.accepts_messages());
-    let live_inbound = if is_alone { context.account.message_store.live_inbound_ids() } else { Vec::new() };
+    let is_only_recipient = !context.sessions().iter().any(|other| other.key != session && other.accepts_messages());
+    let live_inbound = if is_only_recipient { context.account.message_store.live_inbound_ids() } else { Vec::new() };
     context.write(live_inbound.iter().copied().map(Change::LogWait).collect()).await?;
     context.account.message_store.mark_offline(&live_inbound);
     Ok(())
@@ -473,24 +473,24 @@ async fn finish_pending_writes(context: &mut Context<'_>, session: SessionKey) -
 
 /// Reroutes a message that no session received, or stores it offline. The inbound hooks do not run again.
 pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let (verdict, targets) = select_recipients(context, &stanza);
-    if stanza.flags.has(Flags::COPY) && verdict != Verdict::ToResource {
+    let (action, targets) = select_recipients(context, &stanza);
+    if stanza.flags.has(Flags::COPY) && action != DeliveryAction::ToResource {
         return; // The copy was meant for a session that has ended.
     }
     let recipient_state = RecipientState::of(&targets);
-    let must_wait = would_overtake(context, &stanza, recipient_state).await.unwrap_or(true);
-    match verdict {
-        Verdict::ToResource | Verdict::ToAllAccepting if !must_wait => {
+    let must_wait = would_be_out_of_order(context, &stanza, recipient_state).await.unwrap_or(true);
+    match action {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting if !must_wait => {
             deliver(context, &targets, with_delay_stamp(context, stanza));
         }
         _ if stanza.flags.has(Flags::COPY) => {}
-        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline if stanza.stored_id() > 0 => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline if stanza.stored_id() > 0 => {
             restore_offline(context, &stanza).await;
         }
-        Verdict::ToResource | Verdict::ToAllAccepting | Verdict::StoreOffline => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline => {
             store_unarchived(context, &stanza, true).await
         }
-        Verdict::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
+        DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         _ => {}
     }
 }

@@ -26,7 +26,7 @@ use AddressMatch::{BareAccepted, BareNotAccepted, Match, NoMatch};
 
 /// How the stanza is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum DeliveryAction {
     /// Delivered to the addressed resource.
     ToResource,
     /// Delivered to every resource that accepts it.
@@ -46,10 +46,10 @@ pub(crate) enum Verdict {
     /// Handled by the presence probe rules of RFC 6121 §4.3.
     Probe,
 }
-use Verdict::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToAllAccepting, ToResource};
+use DeliveryAction::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToAllAccepting, ToResource};
 
 /// A table row: the stanza types, the address matches, the action, and the RFC section that requires it.
-pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], Verdict, &'static str);
+pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], DeliveryAction, &'static str);
 
 const MESSAGE_ERROR: StanzaType = Message(MessageType::Error);
 const PRESENCE_ERROR: StanzaType = Presence(PresenceType::Error);
@@ -83,7 +83,7 @@ pub(crate) const RULES: &[Rule] = &[
     (&[MESSAGE_ERROR],                   BARE,         Ignore,       "8.5.2.1.1, 8.5.2.2.1"),
 
     (SUBSCRIPTION,                       ANY,          Subscription, "3, 8.5.2.1.2, 8.5.2.2.2"),
-    (&[Presence(Probe)],                 ANY,          Verdict::Probe, "4.3, 8.5.2.1.2, 8.5.2.2.2"),
+    (&[Presence(Probe)],                 ANY,          DeliveryAction::Probe, "4.3, 8.5.2.1.2, 8.5.2.2.2"),
     (NOTIFICATION,                       &[Match],     ToResource,   "8.5.3.1"),
     (NOTIFICATION,                       &[NoMatch],   Ignore,       "8.5.3.2.2"),
     (NOTIFICATION,                       &[BareAccepted],    ToAllAccepting,     "8.5.2.1.2"),
@@ -100,11 +100,11 @@ pub(crate) const RULES: &[Rule] = &[
 ];
 
 /// Looks up the delivery action for a stanza type and an address match in `RULES`.
-pub(crate) fn verdict(kind: StanzaType, situation: AddressMatch) -> Verdict {
+pub(crate) fn action(kind: StanzaType, address_match: AddressMatch) -> DeliveryAction {
     RULES
         .iter()
-        .find(|(kinds, situations, ..)| situations.contains(&situation) && kinds.contains(&kind))
-        .map_or(Ignore, |(.., verdict, _)| *verdict)
+        .find(|(kinds, address_matches, ..)| address_matches.contains(&address_match) && kinds.contains(&kind))
+        .map_or(Ignore, |(.., action, _)| *action)
 }
 
 #[cfg(test)]
@@ -112,21 +112,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_stanza_type_and_situation_matches_exactly_one_rule() {
+    fn each_stanza_type_and_address_matches_exactly_one_rule() {
         let kinds = MessageType::ALL.iter().map(|&kind| Message(kind));
         let kinds = kinds.chain(PresenceType::ALL.iter().map(|&kind| Presence(kind)));
         for kind in kinds.chain(IqType::ALL.iter().map(|&kind| Iq(kind))) {
-            for situation in ANY {
-                let rows = RULES.iter().filter(|(kinds, at, ..)| kinds.contains(&kind) && at.contains(situation));
-                assert_eq!(rows.count(), 1, "{kind:?} {situation:?}");
+            for address_match in ANY {
+                let rows = RULES.iter().filter(|(kinds, at, ..)| kinds.contains(&kind) && at.contains(address_match));
+                assert_eq!(rows.count(), 1, "{kind:?} {address_match:?}");
             }
         }
     }
 
     #[test]
     fn no_rule_replies_to_a_stanza_type_that_forbids_replies() {
-        for (kinds, _, verdict, section) in RULES {
-            if matches!(verdict, Bounce | Answer | StoreOffline) {
+        for (kinds, _, action, section) in RULES {
+            if matches!(action, Bounce | Answer | StoreOffline) {
                 assert!(kinds.iter().all(|kind| kind.may_be_answered()), "§{section}");
             }
         }

@@ -16,8 +16,8 @@ pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) ->
     let limits = context.limits();
     let Err(error) = limits.check_message(&stanza) else { return Some(stanza) };
     // No request can have had an id this long, so no client awaits such a response.
-    let is_awaited = stanza.size() - stanza.content.len() <= limits.stanza_bytes / 2;
-    if stanza.kind != StanzaType::Iq(IqType::Result) || !is_awaited {
+    let has_plausible_id = stanza.size() - stanza.content.len() <= limits.stanza_bytes / 2;
+    if stanza.kind != StanzaType::Iq(IqType::Result) || !has_plausible_id {
         bounce(context, &stanza, &error);
         return None;
     }
@@ -38,7 +38,7 @@ mod tests {
     use crate::testing::World;
 
     #[test]
-    fn a_long_response_arrives_and_one_that_is_too_long_becomes_an_error() {
+    fn large_iq_result_is_delivered_and_oversized_one_becomes_an_error() {
         let world = World::new(Vec::new());
         world.remote_domain("capulet.example");
         let romeo = world.online("romeo@example.net/orchard");

@@ -40,12 +40,12 @@ pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envel
 async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(), StanzaError> {
     context.account.load_message_store(context.ports).await?;
     let keys = dedup_keys(context, stanza);
-    if let Some(first) = recent_messages(context).find(keys) {
-        if context.account.message_store.is_entry_pending(first) {
+    if let Some(first_copy_id) = recent_messages(context).find(keys) {
+        if context.account.message_store.is_entry_pending(first_copy_id) {
             enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
-        } else if recent_messages(context).claim(keys) {
+        } else if recent_messages(context).claim_inherited(keys) {
             let step = |stanza, entry| Step::Sent { stanza, entry };
-            redeliver(context, stanza, MessageDirection::Out, first, step);
+            redeliver(context, stanza, MessageDirection::Out, first_copy_id, step);
         }
         return Ok(());
     }
@@ -78,25 +78,25 @@ pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> A
 /// Whether a stanza must wait for its sender's earlier messages to be stored. An archive query also waits for the sender's outgoing
 /// messages, so that its result includes them.
 pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
-    let log = &context.account.message_store;
+    let message_store = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
-    let is_behind = |from: &Jid| {
-        log.has_pending_from(from, MessageDirection::In)
-            || (asks_for_archive() && log.has_pending_from(from, MessageDirection::Out))
+    let has_pending_from = |from: &Jid| {
+        message_store.has_pending_from(from, MessageDirection::In)
+            || (asks_for_archive() && message_store.has_pending_from(from, MessageDirection::Out))
     };
     // The account's other sessions get a copy of a sent message when it is durable. An error reply to that message must not reach them
     // earlier.
     let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
-            && stanza.to.as_ref().is_some_and(|to| log.has_pending_from(to, MessageDirection::Out))
+            && stanza.to.as_ref().is_some_and(|to| message_store.has_pending_from(to, MessageDirection::Out))
             && context.ports.session_count(&context.account.jid) > 1
     };
-    log.has_pending_writes()
-        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && is_behind(from)) || answers_pending_message())
+    message_store.has_pending_writes()
+        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && has_pending_from(from)) || answers_pending_message())
 }
 
 /// Whether an earlier message from the same sender is queued without a stored id. It gets one if it is later stored offline.
-pub(super) fn is_behind_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
+pub(super) fn has_earlier_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
     stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_without_id(from))
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
         return;
     }
     if stanza.kind.may_be_answered()
-        && !context.account.message_store.has_queue_capacity(|| sender_party(context, &stanza))
+        && !context.account.message_store.has_queue_capacity(|| sender_quota_key(context, &stanza))
     {
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded_error());
@@ -124,17 +124,17 @@ pub(super) fn is_duplicate(
     keys: DedupHashes,
     archived: bool,
 ) -> bool {
-    let Some(first) = recent_messages(context).find(keys) else { return false };
+    let Some(first_copy_id) = recent_messages(context).find(keys) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
-    if context.account.message_store.is_entry_pending(first) {
+    if context.account.message_store.is_entry_pending(first_copy_id) {
         enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
-    } else if archived && recent_messages(context).claim(keys) {
+    } else if archived && recent_messages(context).claim_inherited(keys) {
         let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
-        redeliver(context, stanza, MessageDirection::In, first, step);
-    } else if let (StoredId(0), Some(dedup_key)) = (first, with_origin_key(stanza.clone(), keys).unstored_dedup_key()) {
+        redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
+    } else if let (StoredId(0), Some(dedup_key)) = (first_copy_id, with_origin_key(stanza.clone(), keys).unstored_dedup_key()) {
         context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
-        context.ports.await_entry(&context.account.jid, first);
+        context.ports.await_entry(&context.account.jid, first_copy_id);
     }
     true
 }
@@ -144,7 +144,7 @@ pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> 
     // If the store cannot be read, return `false` and leave deduplication to the sessions.
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
     let (keys, messages) = (dedup_keys(context, stanza), recent_messages(context));
-    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim(keys)
+    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim_inherited(keys)
 }
 
 /// Redelivers an archived message, which an earlier leader has stored, to the sessions that have not received it.
@@ -199,12 +199,12 @@ pub(super) fn append(
         MessageDirection::Out => &stanza.to,
     };
     let Some(peer) = peer.clone() else { return Err(Condition::BadRequest.into()) };
-    if !context.account.message_store.has_capacity(|| sender_party(context, stanza)) {
+    if !context.account.message_store.has_capacity(|| sender_quota_key(context, stanza)) {
         return Err(overloaded_error());
     }
     let id = context.account.message_store.next_id(context.ports.now(), context.ports.issues_opaque_ids());
     if is_offline {
-        count_offline(context, stanza);
+        record_offline_message(context, stanza);
     }
     recent_messages(context).insert(id, keys);
     let DedupHashes { ingress, origin } = keys;
@@ -238,7 +238,7 @@ pub(super) fn recent_messages<'a>(context: &'a Context<'_>) -> AccountDedup<'a> 
     context.ports.recent().messages(&context.account.jid)
 }
 
-fn sender_party(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
+fn sender_quota_key(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
     stanza.from.as_ref().map(|from| context.routes.party(from).to_owned())
 }
 
@@ -247,25 +247,25 @@ pub(super) fn overloaded_error() -> StanzaError {
 }
 
 /// Updates the cache for a message that has just become an offline message.
-pub(super) fn count_offline(context: &mut Context<'_>, stanza: &Envelope) {
+pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelope) {
     context.account.message_store.adjust_offline_count(true);
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
-        context.account.message_store.set_flushed(None);
+        context.account.message_store.set_pair_without_offline(None);
     }
 }
 
 /// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
-pub(crate) fn duplicate_resolved(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
-    let is_done = |first: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first);
+pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
+    let is_done = |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);
     match recent_messages(context).find(keys).filter(is_done) {
-        Some(first) => context.ports.await_entry(&context.account.jid, first),
+        Some(first_copy_id) => context.ports.await_entry(&context.account.jid, first_copy_id),
         // The first copy was refused, or the queue was too full to wait for it.
         None => bounce(context, stanza, &StanzaError::new(Condition::ResourceConstraint)),
     }
 }
 
 /// Bounces a stanza that could not be queued behind its sender's earlier messages, which are still being stored.
-pub(crate) fn refuse_unqueued(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
+pub(crate) fn bounce_on_full_queue(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     let keys = dedup_keys(context, stanza);
     recent_messages(context).forget(StoredId(0), keys);
     bounce(context, stanza, &error.into());

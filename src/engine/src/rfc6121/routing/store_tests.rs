@@ -89,7 +89,7 @@ fn expect_error(actor: &Actor<'_>, from: &str, content: &str, condition: &str) {
     ));
 }
 
-fn entry_flags(world: &World, account: &str) -> Vec<(bool, bool)> {
+fn archived_and_offline_flags(world: &World, account: &str) -> Vec<(bool, bool)> {
     let account = world.account(account);
     world.store().stored_messages(&account).iter().map(|entry| (entry.archived, entry.waiting)).collect()
 }
@@ -171,7 +171,7 @@ fn recipient_resources_are_chosen_once_message_is_durable() {
          <stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='*'/></message>"
     ));
     world.nobody_receives_anything();
-    assert_eq!(entry_flags(&world, JULIET), [(true, false), (true, false)]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false), (true, false)]);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn message_is_stored_offline_if_recipient_leaves_during_write() {
     send_chat(&romeo, JULIET, "<active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>");
     juliet.disconnects();
     world.release_store();
-    assert_eq!(entry_flags(&world, JULIET), [(true, true), (false, true)]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true), (false, true)]);
     romeo.receives(
         "<message type='error' from='juliet@example.com'><active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>\
          <error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
@@ -213,7 +213,7 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
     world.release_store();
     send_chat(&romeo, BALCONY, "<body>is behind</body>");
     assert_eq!(bodies(&connected), ["comes back", "under way", "is behind"]);
-    assert_eq!(entry_flags(&world, JULIET), [(true, false); 3]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 3]);
 }
 
 /// RFC 6121 §8.5.2.2.1: a headline is never stored offline, even if offline messages are pending.
@@ -242,7 +242,7 @@ fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     send_chat(&romeo, BALCONY, "<body>is behind</body>");
     world.release_store();
     assert_eq!(bodies(&connected), ["comes back", "is behind"]);
-    assert_eq!(entry_flags(&world, JULIET), [(true, false); 2]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 2]);
 }
 
 #[test]
@@ -266,7 +266,7 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
     );
     world.release_store();
     world.nobody_receives_anything();
-    assert_eq!(entry_flags(&world, JULIET), [(true, false)]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false)]);
 }
 
 /// A message that could not be stored is not delivered, and the client's retry is not treated as a duplicate.
@@ -359,8 +359,8 @@ fn retransmission_of_in_flight_stanza_is_deduplicated() {
     expect_chat(&juliet, ORCHARD, COMPOSING);
     juliet.receives(&format!("<iq type='get' id='v' from='{ORCHARD}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
-    assert_eq!(entry_flags(&world, JULIET).len(), 1);
-    assert_eq!(entry_flags(&world, "romeo@example.net").len(), 1);
+    assert_eq!(archived_and_offline_flags(&world, JULIET).len(), 1);
+    assert_eq!(archived_and_offline_flags(&world, "romeo@example.net").len(), 1);
 }
 
 /// A message that is not stored is deduplicated in memory by its origin id.
@@ -387,7 +387,7 @@ fn store_is_not_queried_again_after_offline_flush() {
     send_chat(&romeo, JULIET, "<body>Hi</body>");
     world.forget_caches();
     romeo.sends_again(&format!("<message type='chat' to='{JULIET}'><body>Hi</body></message>"));
-    assert_eq!(entry_flags(&world, JULIET), [(true, true)]);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true)]);
     let juliet = world.online(BALCONY);
     world.store().take_calls();
     send_chat(&romeo, JULIET, COMPOSING);
@@ -430,9 +430,9 @@ fn message_ids_increase_across_leader_changes() {
         send_chat(&romeo, JULIET, &format!("<body>{number}</body>"));
         world.forget_caches();
     }
-    let log = world.store().stored_messages(&world.account(JULIET));
-    assert_eq!(log.len(), 4);
-    assert!(log.windows(2).all(|pair| pair[0].id < pair[1].id));
+    let entries = world.store().stored_messages(&world.account(JULIET));
+    assert_eq!(entries.len(), 4);
+    assert!(entries.windows(2).all(|pair| pair[0].id < pair[1].id));
 }
 
 /// XEP-0359: clients reuse origin ids, so only a true retransmission may be dropped.
@@ -456,7 +456,7 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         send(JULIET, "<body>two</body><delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>");
         world.nobody_receives_anything();
         if hint.is_empty() {
-            assert_eq!((entry_flags(&world, JULIET).len(), entry_flags(&world, "romeo@example.net").len()), (4, 5));
+            assert_eq!((archived_and_offline_flags(&world, JULIET).len(), archived_and_offline_flags(&world, "romeo@example.net").len()), (4, 5));
         }
     }
 }
