@@ -103,7 +103,7 @@ impl DatabaseLocation {
 /// CPU time of this process and of PostgreSQL's, in seconds.
 #[derive(Clone, Copy)]
 struct Cpu {
-    own: f64,
+    this_process: f64,
     database: f64,
 }
 
@@ -113,14 +113,14 @@ impl Cpu {
         for process in std::fs::read_dir("/proc").expect("Linux").flatten() {
             let directory = process.path();
             if std::fs::read_to_string(directory.join("comm")).is_ok_and(|name| name.trim() == "postgres") {
-                database += Self::of(&directory).unwrap_or(0.0);
+                database += Self::seconds_of_process(&directory).unwrap_or(0.0);
             }
         }
-        Self { own: Self::of("/proc/self".as_ref()).expect("Linux"), database }
+        Self { this_process: Self::seconds_of_process("/proc/self".as_ref()).expect("Linux"), database }
     }
 
     /// A process's CPU time in seconds, summed over its threads' counters. The per-process counter only resolves hundredths of a second.
-    fn of(directory: &std::path::Path) -> Option<f64> {
+    fn seconds_of_process(directory: &std::path::Path) -> Option<f64> {
         let threads = std::fs::read_dir(directory.join("task")).ok()?;
         let nanoseconds = threads.flatten().filter_map(|thread| {
             let schedule = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
@@ -140,11 +140,11 @@ fn fence(account: u64) -> Fence {
 
 async fn create_accounts(store: &SqlStore, count: u64) -> Vec<BareJid> {
     let accounts: Vec<_> = (0..count).map(jid).collect();
-    let none = Credentials { verifiers: Default::default() };
+    let no_credentials = Credentials { verifiers: Default::default() };
     let created = accounts
         .iter()
         .zip(0..)
-        .map(|(account, number)| store.create_account(fence(number), account, &none, Timestamp(NOW)));
+        .map(|(account, number)| store.create_account(fence(number), account, &no_credentials, Timestamp(NOW)));
     for created in futures_util::future::join_all(created).await {
         assert_eq!(created, Ok(true));
     }
@@ -212,7 +212,7 @@ async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in
     println!(
         "{rows} rows in {:.1?}: {:.1} + {:.1} µs of CPU and {} bytes written for each; durable after {:.1?} (median), {:.1?} (99 %)",
         started.elapsed(),
-        per_row(after.own - cpu.own),
+        per_row(after.this_process - cpu.this_process),
         per_row(after.database - cpu.database),
         written / rows,
         quantile(0.5),
@@ -225,10 +225,10 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
     let romeo = create_archive_owner(&store).await;
     // Nine in ten messages come from one contact, the rest from a thousand contacts.
     let peers: Vec<_> = (0..1_000).map(jid).collect();
-    let at = |number: u64| StoredId((NOW + number * 1_000) << 20);
+    let id_at = |number: u64| StoredId((NOW + number * 1_000) << 20);
     for first in (0..rows).step_by(1_000) {
         let peer = |number: u64| &peers[if number.is_multiple_of(10) { (number / 10 % 1_000) as usize } else { 0 }];
-        let changes = (first..(first + 1_000).min(rows)).map(|number| Change::Log(entry(at(number).0, peer(number))));
+        let changes = (first..(first + 1_000).min(rows)).map(|number| Change::Log(entry(id_at(number).0, peer(number))));
         store.write(fence(0), &romeo, changes.collect()).await.expect("written");
     }
     let all = StoredQuery {
@@ -242,8 +242,8 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
     };
     let rare = StoredQuery { peer: Some(peers[500].clone().into()), ..all.clone() };
     let frequent = StoredQuery { peer: Some(peers[0].clone().into()), ..all.clone() };
-    let middle = Some(at(rows / 2));
-    let ids = Some((0..50).map(|number| at(number * (rows / 50))).collect());
+    let middle = Some(id_at(rows / 2));
+    let ids = Some((0..50).map(|number| id_at(number * (rows / 50))).collect());
     let queries = [
         ("first page", all.clone()),
         ("page behind the middle", StoredQuery { after: middle, ..all.clone() }),
@@ -266,10 +266,10 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
         }
         let after = Cpu::now();
         let per_page = |seconds: f64| seconds * 1e6 / f64::from(times);
-        let (own, database) = (per_page(after.own - cpu.own), per_page(after.database - cpu.database));
-        println!("{name}: {found} entries, {own:.0} + {database:.0} µs of CPU");
+        let (this_process, database) = (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
+        println!("{name}: {found} entries, {this_process:.0} + {database:.0} µs of CPU");
     }
-    prune(&store, at(rows / 2)).await;
+    prune(&store, id_at(rows / 2)).await;
 }
 
 /// Measures the cost of pruning part of a long archive.
@@ -279,14 +279,14 @@ async fn prune(store: &SqlStore, before: StoredId) {
         pruned += store.log_prune("montague.example", before, 500).await.expect("pruned");
     }
     let after = Cpu::now();
-    let each = |seconds: f64| seconds * 1e6 / pruned as f64;
-    let (own, database) = (each(after.own - cpu.own), each(after.database - cpu.database));
-    println!("{pruned} entries pruned, {own:.1} + {database:.1} µs of CPU for each");
+    let per_entry = |seconds: f64| seconds * 1e6 / pruned as f64;
+    let (this_process, database) = (per_entry(after.this_process - cpu.this_process), per_entry(after.database - cpu.database));
+    println!("{pruned} entries pruned, {this_process:.1} + {database:.1} µs of CPU for each");
 }
 
 async fn create_archive_owner(store: &SqlStore) -> BareJid {
     let romeo = BareJid::parse("romeo@montague.example").expect("a JID");
-    let none = Credentials { verifiers: Default::default() };
-    assert_eq!(store.create_account(fence(0), &romeo, &none, Timestamp(NOW)).await, Ok(true));
+    let no_credentials = Credentials { verifiers: Default::default() };
+    assert_eq!(store.create_account(fence(0), &romeo, &no_credentials, Timestamp(NOW)).await, Ok(true));
     romeo
 }

@@ -9,7 +9,7 @@ use crate::SqlStore;
 use crate::database::{Connection, Row, Value};
 use crate::fault::Fault;
 use crate::reader::Reader;
-use crate::store::read_owner;
+use crate::store::read_account_jid;
 
 /// Selects one row for each provider link of the accounts `a`, and one row for each account without a link.
 macro_rules! select_access {
@@ -27,13 +27,13 @@ macro_rules! select_access {
     };
 }
 
-const RAISE_GENERATION: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
+const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
 const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
-fn read_all(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
+fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
     let mut all: Vec<(BareJid, Access)> = Vec::new();
     for row in rows {
-        let account = read_owner(row)?;
+        let account = read_account_jid(row)?;
         let access = match all.last_mut().filter(|(last, _)| *last == account) {
             Some((_, access)) => access,
             None => &mut all.push_mut((account, Access::default())).1,
@@ -50,7 +50,7 @@ fn read_all(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
 
 pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<Access>, StoreError> {
     let rows = reader.rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
-    Ok(read_all(&rows)?.pop().map(|(_, access)| access))
+    Ok(read_access_rows(&rows)?.pop().map(|(_, access)| access))
 }
 
 /// Increments the credential generation, deletes the account's tokens, and writes the change's audit entry. The caller stores the verifiers
@@ -61,7 +61,7 @@ pub(crate) async fn raise_generation(
     change: &AccessChange,
 ) -> Result<bool, Fault> {
     let key = [Value::Text(account.as_str())];
-    if connection.execute(RAISE_GENERATION, &key).await? == 0 {
+    if connection.execute(INCREMENT_GENERATION, &key).await? == 0 {
         return Ok(false);
     }
     connection.execute(DELETE_TOKENS, &key).await?;
@@ -89,13 +89,13 @@ impl SqlStore {
             "ORDER BY a.account"
         );
         let values = [Value::Text(host), Value::Text(after.map_or("", |it| it.as_str())), Value::Integer(limit.into())];
-        Ok(read_all(&self.reader.rows(sql, &values).await?)?)
+        Ok(read_access_rows(&self.reader.rows(sql, &values).await?)?)
     }
 
     /// Increments an account's credential generation, and deletes its console sessions and API tokens. Any router may call this, and
     /// must then notify the leader of the account's shard.
     pub async fn end_generation(&self, account: &BareJid) -> Result<(), StoreError> {
-        for sql in [RAISE_GENERATION, DELETE_TOKENS] {
+        for sql in [INCREMENT_GENERATION, DELETE_TOKENS] {
             self.reader.rows(sql, &[Value::Jid(account)]).await?;
         }
         Ok(())

@@ -9,7 +9,7 @@ use crate::fault::Fault;
 use crate::sql::Record;
 
 /// The number of entries that one statement of a search scans.
-const SEARCH_STEP: u64 = 500;
+const SCAN_BATCH_SIZE: u64 = 500;
 
 /// An entry of the audit log, without its id, its time and the interface through which the command was run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub struct ListedEntry {
     pub outcome: String,
 }
 
-fn read(row: &Row) -> Result<(u64, Entry), Fault> {
+fn read_entry(row: &Row) -> Result<(u64, Entry), Fault> {
     let entry = Entry {
         actor: row.get("actor")?,
         command: row.get("command")?,
@@ -139,14 +139,14 @@ impl SqlStore {
         after: u64,
     ) -> Result<(Vec<(u64, Entry)>, Option<u64>), StoreError> {
         let sql = "SELECT id FROM audit_log WHERE id > $1 ORDER BY id LIMIT 1 OFFSET $2";
-        let end = self.reader.row(sql, &[Value::number(after), Value::number(SEARCH_STEP)]).await?;
+        let end = self.reader.row(sql, &[Value::number(after), Value::number(SCAN_BATCH_SIZE)]).await?;
         let end = end.map(|row| row.number("id")).transpose()?;
         let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 AND id <= $2 \
                    AND (subjects IS NULL OR replace(subjects, $3, '') <> subjects) ORDER BY id";
         let quoted = serde_json::json!(account.as_str()).to_string();
         let values = [Value::number(after), Value::number(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
         let rows = self.reader.rows(sql, &values).await?;
-        Ok((rows.iter().map(read).collect::<Result<_, _>>()?, end))
+        Ok((rows.iter().map(read_entry).collect::<Result<_, _>>()?, end))
     }
 
     /// Rewrites an entry unless it has changed since it was read as `old`. Returns whether it did.

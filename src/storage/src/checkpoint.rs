@@ -21,7 +21,7 @@ pub(crate) const WRITES_PER_CHECKPOINT: usize = 128;
 
 /// The pause after each checkpoint, which leaves the disk to the writer. The last index pages of busy accounts change in nearly every
 /// transaction, so the pause amortizes the cost of copying a page over all the messages that changed it.
-const PAUSE: Duration = Duration::from_millis(100);
+const CHECKPOINT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Runs a checkpoint whenever the writer signals `due`, until `stop` is cancelled.
 pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: CancellationToken) {
@@ -31,11 +31,11 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
             Some(open) => Ok(open),
             None => database.connect().await,
         };
-        let copied = match open {
+        let checkpointed = match open {
             Ok(mut open) => open.rows("PRAGMA wal_checkpoint(PASSIVE)", &[]).await.map(|_| open),
             Err(fault) => Err(fault),
         };
-        match copied {
+        match checkpointed {
             Ok(open) => {
                 connection = Some(open);
                 sync_to_disk(database.clone()).await;
@@ -43,7 +43,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
             // The writer's own checkpoint will do the work, or will also fail and report the error.
             Err(fault) => debug!(reason = %fault, "write-ahead log checkpoint failed"),
         }
-        stop.run_until_cancelled(sleep(PAUSE)).await;
+        stop.run_until_cancelled(sleep(CHECKPOINT_PAUSE)).await;
     }
     if let Some(connection) = connection {
         connection.close().await;

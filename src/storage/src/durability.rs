@@ -24,7 +24,7 @@ pub(crate) async fn check(database: &Database) -> Result<Durability, StoreError>
             failover: false,
             note: "SQLite writes each commit to the disk before it is acknowledged; there is no second copy".into(),
         }),
-        Database::Postgres { .. } => Ok(assess(&read_settings(database).await?)),
+        Database::Postgres { .. } => Ok(assess_durability(&read_settings(database).await?)),
     }
 }
 
@@ -55,25 +55,25 @@ async fn read_settings(database: &Database) -> Result<Settings, StoreError> {
     Ok(settings)
 }
 
-fn assess(settings: &Settings) -> Durability {
-    let mut faults = Vec::new();
+fn assess_durability(settings: &Settings) -> Durability {
+    let mut risks = Vec::new();
     if settings.synchronous_commit == "off" {
-        faults.push("synchronous_commit is off: a crash loses the most recently acknowledged writes");
+        risks.push("synchronous_commit is off: a crash loses the most recently acknowledged writes");
     }
     if settings.fsync != "on" {
-        faults.push("fsync is off: a crash of the machine may lose or damage everything");
+        risks.push("fsync is off: a crash of the machine may lose or damage everything");
     }
     if settings.full_page_writes != "on" {
-        faults.push("full_page_writes is off: a power cut may damage tables");
+        risks.push("full_page_writes is off: a power cut may damage tables");
     }
     if settings.data_sync_retry == "on" {
-        faults.push("data_sync_retry is on: failed disk writes may be lost silently");
+        risks.push("data_sync_retry is on: failed disk writes may be lost silently");
     }
-    let crash = faults.is_empty();
+    let crash = risks.is_empty();
     let waits_for_standby = matches!(settings.synchronous_commit.as_str(), "on" | "remote_apply" | "remote_write");
     let failover = crash && waits_for_standby && !settings.synchronous_standby_names.is_empty();
     let note = match (crash, failover) {
-        (false, _) => faults.join("; "),
+        (false, _) => risks.join("; "),
         (true, true) => {
             "PostgreSQL has each commit on disk and at a synchronous standby before it is acknowledged".into()
         }
@@ -106,7 +106,7 @@ mod tests {
         full_page_writes: &str,
         standby: &str,
     ) -> (bool, bool) {
-        let durability = assess(&settings(synchronous_commit, fsync, full_page_writes, standby));
+        let durability = assess_durability(&settings(synchronous_commit, fsync, full_page_writes, standby));
         (durability.crash, durability.failover)
     }
 
@@ -119,6 +119,6 @@ mod tests {
         assert_eq!(crash_and_failover("on", "off", "on", ""), (false, false));
         assert_eq!(crash_and_failover("on", "on", "off", ""), (false, false));
         let with_sync_retry = Settings { data_sync_retry: "on".into(), ..settings("on", "on", "on", "") };
-        assert!(!assess(&with_sync_retry).crash);
+        assert!(!assess_durability(&with_sync_retry).crash);
     }
 }

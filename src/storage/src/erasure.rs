@@ -13,7 +13,7 @@ const BATCH_SIZE: u64 = 2_000;
 
 impl SqlStore {
     /// Splits the message store ids (the column `logs.number`, one per account) into inclusive ranges of [`BATCH_SIZE`].
-    async fn owner_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
+    async fn store_number_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
         let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
         let last = row.map_or(Ok(0), |row| row.number("last"))?;
         Ok((0..=last / BATCH_SIZE).map(|step| [step * BATCH_SIZE, (step + 1) * BATCH_SIZE - 1].map(Value::number)))
@@ -31,7 +31,7 @@ impl SqlStore {
                    AND r.account = l.account AND r.contact >= $3 AND r.contact < $3 || '0' \
                    AND (r.contact = $3 OR r.contact >= $3 || '/') AND r.listed";
         let mut entries = Vec::new();
-        for [first, last] in self.owner_ranges().await? {
+        for [first, last] in self.store_number_ranges().await? {
             for row in self.reader.rows(sql, &[first, last, Value::Jid(contact)]).await? {
                 entries.push((row.get("account")?, row.get("contact")?));
             }
@@ -44,7 +44,7 @@ impl SqlStore {
         let sql = "SELECT CAST(l.number AS BIGINT) AS owner, e.id FROM logs l CROSS JOIN log_entries e WHERE l.number BETWEEN $1 AND $2 \
                    AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
         let mut count = 0;
-        for [first, last] in self.owner_ranges().await? {
+        for [first, last] in self.store_number_ranges().await? {
             let values =
                 [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(BATCH_SIZE)];
             loop {

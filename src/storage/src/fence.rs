@@ -27,12 +27,12 @@ pub(crate) struct FenceChecks {
 impl FenceChecks {
     /// Checks and advances the fence of each shard in `fences`, using the shard's first fence. Runs one statement, in shard order.
     pub(crate) async fn check(connection: &mut Connection, fences: impl Iterator<Item = Fence>) -> Result<Self, Fault> {
-        let mut firsts = BTreeMap::new();
+        let mut first_fence_by_shard = BTreeMap::new();
         for fence in fences {
-            firsts.entry(fence.shard).or_insert(fence);
+            first_fence_by_shard.entry(fence.shard).or_insert(fence);
         }
         let mut checks = Self { checked: HashMap::default() };
-        checks.advance_all(connection, firsts.into_values().collect()).await?;
+        checks.advance_all(connection, first_fence_by_shard.into_values().collect()).await?;
         Ok(checks)
     }
 
@@ -46,7 +46,7 @@ impl FenceChecks {
     }
 
     fn outcome(&self, fence: Fence) -> Option<bool> {
-        self.checked.get(&fence.shard).filter(|(tried, _)| *tried == fence).map(|(_, passed)| *passed)
+        self.checked.get(&fence.shard).filter(|(checked_fence, _)| *checked_fence == fence).map(|(_, passed)| *passed)
     }
 
     async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {

@@ -8,7 +8,7 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::database::Value;
 use crate::reader::Reader;
-use crate::store::read_owner;
+use crate::store::read_account_jid;
 
 /// SQL that selects the values granted to `$1`, using the index `account_data_by_grantee`.
 macro_rules! granted_values {
@@ -35,8 +35,8 @@ pub(crate) async fn find_for_grantee(
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
         let (from, count) = (Value::Text(&after), Value::number(limit as u64));
-        let rosters = holders(reader, ROSTER_HOLDERS, &[Value::Text(account.as_str()), from, count]).await?;
-        let values = holders(reader, VALUE_HOLDERS, &[suffix, from, count]).await?;
+        let rosters = query_holders(reader, ROSTER_HOLDERS, &[Value::Text(account.as_str()), from, count]).await?;
+        let values = query_holders(reader, VALUE_HOLDERS, &[suffix, from, count]).await?;
         // If a list reached `limit`, the page ends at its last holder. If both did, it ends at the smaller of the two.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
@@ -46,7 +46,7 @@ pub(crate) async fn find_for_grantee(
         for row in reader.rows(VALUES, &[suffix, from, Value::Text(end)]).await? {
             let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
             if is_granted_to(&key, account) {
-                grants.push(Grant { holder: read_owner(&row)?, value: Some((key, value)) });
+                grants.push(Grant { holder: read_account_jid(&row)?, value: Some((key, value)) });
             }
         }
         if !grants.is_empty() {
@@ -57,8 +57,8 @@ pub(crate) async fn find_for_grantee(
     }
 }
 
-async fn holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
-    Ok(reader.rows(sql, values).await?.iter().map(read_owner).collect::<Result<_, _>>()?)
+async fn query_holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
+    Ok(reader.rows(sql, values).await?.iter().map(read_account_jid).collect::<Result<_, _>>()?)
 }
 
 impl SqlStore {

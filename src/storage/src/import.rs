@@ -70,7 +70,7 @@ impl From<Fault> for WriteError {
 enum Statement {
     Delete,
     Account,
-    Log,
+    MessageStore,
     Created,
     Verifier,
     Lock,
@@ -93,7 +93,7 @@ static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
             &format!("INSERT INTO {table} (account{names}) SELECT * FROM rows WHERE account IS NOT NULL {on_conflict}"),
         )
     };
-    let keep = "ON CONFLICT DO NOTHING";
+    let ignore_conflicts = "ON CONFLICT DO NOTHING";
     let keys = [
         ("hash", Text),
         ("salt", Bytes),
@@ -102,7 +102,7 @@ static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
         ("server_key", Bytes),
         ("alternative_keys", Bytes),
     ];
-    let new_keys = Vec::from_iter(keys.iter().map(|(name, _)| format!("{name} = excluded.{name}"))).join(", ");
+    let key_assignments = Vec::from_iter(keys.iter().map(|(name, _)| format!("{name} = excluded.{name}"))).join(", ");
     let contact = [
         ("contact", Text),
         ("name", OptionalText),
@@ -121,14 +121,14 @@ static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
             &[("at", Integer)],
             "UPDATE accounts SET created_at = rows.at FROM rows WHERE accounts.account = rows.account",
         ),
-        insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {new_keys}")),
-        insert("account_locks", &[], keep),
-        insert("admin_roles", &[("role", Text), ("domain", Text)], keep),
-        insert("account_properties", &[("properties", Text)], keep),
-        insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], keep),
-        insert("roster_items", &contact, keep),
-        insert("account_data", &[("key", Text), ("value", Bytes)], keep),
-        insert("collection_items", &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)], keep),
+        insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {key_assignments}")),
+        insert("account_locks", &[], ignore_conflicts),
+        insert("admin_roles", &[("role", Text), ("domain", Text)], ignore_conflicts),
+        insert("account_properties", &[("properties", Text)], ignore_conflicts),
+        insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], ignore_conflicts),
+        insert("roster_items", &contact, ignore_conflicts),
+        insert("account_data", &[("key", Text), ("value", Bytes)], ignore_conflicts),
+        insert("collection_items", &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)], ignore_conflicts),
     ]
 });
 
@@ -192,7 +192,7 @@ impl Writer {
                         add!(Delete);
                     }
                     add!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
-                    add!(Log);
+                    add!(MessageStore);
                     add!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
                 }
                 Row::Created(at) => add!(Created, Value::number(at.0)),

@@ -33,7 +33,7 @@ pub(crate) enum Operation {
     Change(Vec<Change>),
     /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation
     /// so that it is fenced.
-    ReadLogState(u32),
+    ReadMessageStoreState(u32),
 }
 
 /// The result of an operation.
@@ -42,7 +42,7 @@ pub(crate) enum OperationOutput {
     /// Whether the operation had an effect. Always true for data changes.
     Done(bool),
     /// The result of [`Operation::ReadMessageStoreState`].
-    LogState(MessageStoreState),
+    MessageStoreState(MessageStoreState),
 }
 
 impl Operation {
@@ -53,7 +53,7 @@ impl Operation {
             | Operation::RaiseGeneration(_)
             | Operation::FinishRemoval
             | Operation::Change(_)
-            | Operation::ReadLogState(_) => true,
+            | Operation::ReadMessageStoreState(_) => true,
             Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval => false,
         }
     }
@@ -104,15 +104,15 @@ impl Operation {
             Operation::SetCredentials(credentials) => {
                 set_credentials(connection, account, credentials).await.map(OperationOutput::Done)
             }
-            Operation::RaiseGeneration(raised) => {
-                if !access::raise_generation(connection, account, raised).await? {
+            Operation::RaiseGeneration(access_change) => {
+                if !access::raise_generation(connection, account, access_change).await? {
                     return Ok(OperationOutput::Done(false));
                 }
-                if let Some(credentials) = &raised.credentials {
+                if let Some(credentials) = &access_change.credentials {
                     set_credentials(connection, account, credentials).await?;
                 }
-                for one in &raised.values {
-                    apply_change(connection, account, one, pending).await?;
+                for data_change in &access_change.values {
+                    apply_change(connection, account, data_change, pending).await?;
                 }
                 Ok(OperationOutput::Done(true))
             }
@@ -131,14 +131,14 @@ impl Operation {
                 Ok(OperationOutput::Done(connection.execute(sql, &[Value::Text(account.as_str())]).await? > 0))
             }
             Operation::Change(changes) => {
-                for one in changes {
-                    apply_change(connection, account, one, pending).await?;
+                for data_change in changes {
+                    apply_change(connection, account, data_change, pending).await?;
                 }
                 Ok(OperationOutput::Done(true))
             }
-            Operation::ReadLogState(recent) => {
+            Operation::ReadMessageStoreState(recent) => {
                 pending.flush_if_contains(account, connection).await?;
-                append::load_state(connection, account, *recent).await.map(OperationOutput::LogState)
+                append::load_state(connection, account, *recent).await.map(OperationOutput::MessageStoreState)
             }
         }
     }

@@ -17,7 +17,7 @@ const REBUILD_MESSAGES_MAX: u64 = 5_000;
 /// The number of index pages that one merge statement writes.
 const MERGE_PAGES: i64 = 256;
 /// The pause between two statements, which lets the writer use the database.
-const PAUSE: Duration = Duration::from_millis(50);
+const STATEMENT_PAUSE: Duration = Duration::from_millis(50);
 const TRUNCATE_ATTEMPTS: usize = 20;
 
 impl SqlStore {
@@ -62,7 +62,7 @@ async fn merge_all(connection: &mut Connection) -> Result<(), Fault> {
             return Ok(());
         }
         pages = MERGE_PAGES;
-        sleep(PAUSE).await;
+        sleep(STATEMENT_PAUSE).await;
     }
 }
 
@@ -79,7 +79,7 @@ async fn truncate_wal(connection: &mut Connection) -> Result<bool, Fault> {
         {
             return Ok(true);
         }
-        sleep(PAUSE).await;
+        sleep(STATEMENT_PAUSE).await;
     }
     Ok(false)
 }

@@ -80,10 +80,10 @@ impl ByteBudget {
     }
 
     fn reserve(&self, bytes: usize) -> Option<Reservation> {
-        let taken = self.0.fetch_add(bytes, Ordering::Relaxed);
+        let used_bytes = self.0.fetch_add(bytes, Ordering::Relaxed);
         // If the budget is exceeded, dropping `reservation` releases the bytes.
         let reservation = Reservation { budget: self.clone(), bytes };
-        (taken + bytes <= QUEUED_BYTES_MAX).then_some(reservation)
+        (used_bytes + bytes <= QUEUED_BYTES_MAX).then_some(reservation)
     }
 }
 
@@ -120,17 +120,17 @@ impl Queue {
 
     fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget) {
         let reply = Reply(Some(target));
-        let full = || {
+        let queue_full_error = || {
             crate::metrics::WRITES.record_overflow();
             Err(StoreError::Unavailable("too many writes are waiting".into()))
         };
         let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else {
-            return reply.send(full());
+            return reply.send(queue_full_error());
         };
         let write = Write { fence, account: account.clone(), operation, reply, _reservation: Some(reservation) };
         match self.writes.try_send(write) {
             Ok(()) => {}
-            Err(mpsc::error::TrySendError::Full(write)) => write.reply.send(full()),
+            Err(mpsc::error::TrySendError::Full(write)) => write.reply.send(queue_full_error()),
             Err(mpsc::error::TrySendError::Closed(write)) => {
                 write.reply.send(Err(StoreError::Unavailable("the store is closed".into())));
             }

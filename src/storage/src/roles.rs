@@ -6,7 +6,7 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
-use crate::store::read_owner;
+use crate::store::read_account_jid;
 
 /// A role, and the domain that it is limited to. An empty domain means all.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl StoredRole {
 }
 
 fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
-    Ok((read_owner(row)?, StoredRole::read(row)?, row.get("source")?))
+    Ok((read_account_jid(row)?, StoredRole::read(row)?, row.get("source")?))
 }
 
 impl SqlStore {

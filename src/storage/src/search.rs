@@ -54,7 +54,7 @@ fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_j
 }
 
 /// Updates the search index for a transaction's writes: adds archived messages and removes replaced ones.
-pub(crate) async fn update(
+pub(crate) async fn update_index(
     connection: &mut Connection,
     writes: &[(&BareJid, &Operation)],
     is_indexed: bool,

@@ -106,7 +106,7 @@ impl Store for SqlStore {
         let sql = "SELECT account FROM pending_removals WHERE account > $1 ORDER BY account LIMIT $2";
         let after = after.map_or("", |account| account.as_str());
         let rows = self.reader.rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
-        Ok(rows.iter().map(read_owner).collect::<Result<_, Fault>>()?)
+        Ok(rows.iter().map(read_account_jid).collect::<Result<_, Fault>>()?)
     }
 
     async fn accounts(
@@ -135,8 +135,8 @@ impl Store for SqlStore {
     }
 
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
-        match self.execute_operation(fence, account, Operation::ReadLogState(recent)).await? {
-            OperationOutput::LogState(state) => Ok(state),
+        match self.execute_operation(fence, account, Operation::ReadMessageStoreState(recent)).await? {
+            OperationOutput::MessageStoreState(state) => Ok(state),
             OperationOutput::Done(_) => Err(StoreError::Broken("the message store's state was not loaded".into())),
         }
     }
@@ -236,7 +236,7 @@ impl Store for SqlStore {
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
         let rows = self.reader.rows(sql, &values).await?;
-        let read = |row: &Row| Ok((read_owner(row)?, row.get::<Vec<u8>>("value")?.into()));
+        let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
         Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
     }
 
@@ -333,16 +333,16 @@ impl SqlStore {
     async fn change_account(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<bool, StoreError> {
         match self.execute_operation(fence, account, operation).await? {
             OperationOutput::Done(done) => Ok(done),
-            OperationOutput::LogState(_) => Err(StoreError::Broken("the account was not changed".into())),
+            OperationOutput::MessageStoreState(_) => Err(StoreError::Broken("the account was not changed".into())),
         }
     }
 }
 
 fn read_account(row: &Row) -> Result<AccountRecord, Fault> {
-    Ok(AccountRecord { account: read_owner(row)?, created_at: Timestamp(row.number("created_at")?) })
+    Ok(AccountRecord { account: read_account_jid(row)?, created_at: Timestamp(row.number("created_at")?) })
 }
 
-pub(crate) fn read_owner(row: &Row) -> Result<BareJid, Fault> {
+pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, Fault> {
     let account = row.get::<String>("account")?;
     BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
 }

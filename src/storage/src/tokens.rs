@@ -8,7 +8,7 @@ use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::roles::StoredRole;
-use crate::store::read_owner;
+use crate::store::read_account_jid;
 
 /// An API token, console session or set-up link. Times are milliseconds since 1970.
 #[derive(Clone, Debug)]
@@ -33,12 +33,12 @@ pub struct StoredToken {
     pub used_at: u64,
 }
 
-fn read(row: &Row) -> Result<StoredToken, Fault> {
+fn read_token(row: &Row) -> Result<StoredToken, Fault> {
     Ok(StoredToken {
         hash: row.get("hash")?,
         kind: row.get("kind")?,
         name: row.get("name")?,
-        account: row.get::<Option<String>>("account")?.map(|_| read_owner(row)).transpose()?,
+        account: row.get::<Option<String>>("account")?.map(|_| read_account_jid(row)).transpose()?,
         generation: row.get::<Option<i64>>("generation")?.map(|number| Generation(number.unsigned_abs())),
         parent: row.get("parent")?,
         role: StoredRole::read(row)?,
@@ -72,7 +72,7 @@ impl SqlStore {
     pub async fn token(&self, hash: &str) -> Result<Option<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE hash = $1";
-        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read).transpose()?)
+        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read_token).transpose()?)
     }
 
     /// The API tokens of `domain`, or of all domains if `domain` is empty.
@@ -85,7 +85,7 @@ impl SqlStore {
             .rows(sql, &[Value::Text(domain)])
             .await?
             .iter()
-            .map(read)
+            .map(read_token)
             .collect::<Result<_, _>>()?)
     }
 

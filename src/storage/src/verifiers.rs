@@ -106,7 +106,7 @@ impl BatchReader {
 }
 
 async fn serve_batch(reader: &Reader, hash: Hash, batch: Vec<ReadRequest>) {
-    let found = read(reader, hash, &batch).await;
+    let found = query_verifiers(reader, hash, &batch).await;
     for ReadRequest { account, reply, .. } in batch {
         let answer = match &found {
             Ok(found) => found.get(account.as_str()).cloned().transpose(),
@@ -120,7 +120,7 @@ async fn serve_batch(reader: &Reader, hash: Hash, batch: Vec<ReadRequest>) {
 /// The verifiers found, by account. An unreadable row fails only its own account.
 type VerifiersByAccount = HashMap<String, Result<(Verifier, Generation), StoreError>>;
 
-async fn read(reader: &Reader, hash: Hash, batch: &[ReadRequest]) -> Result<VerifiersByAccount, StoreError> {
+async fn query_verifiers(reader: &Reader, hash: Hash, batch: &[ReadRequest]) -> Result<VerifiersByAccount, StoreError> {
     let Some(last) = batch.last() else { return Ok(HashMap::new()) };
     let size = BATCH_SIZES.iter().position(|size| *size >= batch.len()).unwrap_or(BATCH_SIZES.len() - 1);
     let accounts = batch.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size]);

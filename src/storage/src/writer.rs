@@ -98,7 +98,7 @@ impl Writer {
             batch.reserve(self.queue.len().min(BATCH_MAX));
             tokio::select! {
                 biased;
-                taken = self.queue.recv_many(&mut batch, BATCH_MAX) => if taken == 0 { break },
+                received_count = self.queue.recv_many(&mut batch, BATCH_MAX) => if received_count == 0 { break },
                 () = self.stop.cancelled(), if !self.queue.is_closed() => {
                     self.queue.close();
                     continue;
@@ -132,36 +132,36 @@ impl Writer {
     async fn write(&mut self, batch: Vec<Write>) {
         self.is_retry = false;
         let mut parts = vec![batch];
-        while let Some(part) = parts.pop() {
-            match self.attempt_with_retries(&part).await {
+        while let Some(sub_batch) = parts.pop() {
+            match self.attempt_with_retries(&sub_batch).await {
                 Ok(outcomes) => {
-                    for (write, outcome) in part.into_iter().zip(outcomes) {
+                    for (write, outcome) in sub_batch.into_iter().zip(outcomes) {
                         write.reply.send(outcome);
                     }
                 }
                 Err(Failure { fault: Fault::Broken(_), .. }) if !self.is_retry => {
                     self.is_retry = true;
-                    parts.push(part);
+                    parts.push(sub_batch);
                 }
-                Err(failure) => match split(part, &failure.fault) {
+                Err(failure) => match split(sub_batch, &failure.fault) {
                     Ok(smaller) => parts.extend(smaller.into_iter().rev()),
-                    Err(part) => fail_writes(part, failure.fault),
+                    Err(sub_batch) => fail_writes(sub_batch, failure.fault),
                 },
             }
         }
     }
 
     /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
-    async fn attempt_with_retries(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
+    async fn attempt_with_retries(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let retry = self.retry.clone();
         let mut retry_state = retry.begin_operation();
         loop {
             let started = Instant::now();
-            let outcome = self.attempt(part).await;
+            let outcome = self.attempt(sub_batch).await;
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
-                Err(failure) if failure.is_retryable(part) && retry_state.wait_before_retry().await => {}
+                Err(failure) if failure.is_retryable(sub_batch) && retry_state.wait_before_retry().await => {}
                 outcome => return outcome,
             }
         }
@@ -172,14 +172,14 @@ impl Writer {
         Self { is_indexed, ..self }
     }
 
-    async fn attempt(&mut self, part: &[Write]) -> Result<Vec<Outcome>, Failure> {
+    async fn attempt(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let before_commit = |fault| Failure { fault, commit_unknown: false };
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => self.database.connect().await.map_err(before_commit)?,
         };
         let is_indexed = self.is_indexed.load(Ordering::Relaxed);
-        let outcomes = timeout(OPERATION_TIMEOUT, transact(&mut connection, part, self.is_retry, is_indexed))
+        let outcomes = timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, is_indexed))
             .await
             .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
         let outcomes = match outcomes {
@@ -199,8 +199,8 @@ impl Writer {
             .unwrap_or_else(|_| Err(Fault::timed_out("a commit")))
             .map_err(|fault| Failure { fault, commit_unknown: true })?;
         self.connection = Some(connection);
-        METRICS.writes.inc_by(part.len() as u64);
-        self.writes_since_checkpoint += part.len();
+        METRICS.writes.inc_by(sub_batch.len() as u64);
+        self.writes_since_checkpoint += sub_batch.len();
         if self.writes_since_checkpoint >= checkpoint::WRITES_PER_CHECKPOINT {
             self.writes_since_checkpoint = 0;
             self.checkpoint_due.notify_one();
@@ -210,37 +210,37 @@ impl Writer {
 }
 
 impl Failure {
-    fn is_retryable(&self, part: &[Write]) -> bool {
+    fn is_retryable(&self, sub_batch: &[Write]) -> bool {
         matches!(self.fault, Fault::Unavailable(_))
-            && (!self.commit_unknown || part.iter().all(|write| write.operation.is_idempotent()))
+            && (!self.commit_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
     }
 }
 
 /// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard.
-async fn transact(
+async fn execute_batch(
     connection: &mut Connection,
-    part: &[Write],
+    sub_batch: &[Write],
     is_retry: bool,
     is_indexed: bool,
 ) -> Result<Vec<Outcome>, Fault> {
     connection.begin().await?;
-    let mut fences = FenceChecks::check(connection, part.iter().map(|write| write.fence)).await?;
+    let mut fences = FenceChecks::check(connection, sub_batch.iter().map(|write| write.fence)).await?;
     let mut pending = PendingEntries::new(is_retry);
-    let mut outcomes = Vec::with_capacity(part.len());
+    let mut outcomes = Vec::with_capacity(sub_batch.len());
     let mut existence = AccountExistenceCache::default();
-    for write in part {
+    for write in sub_batch {
         outcomes.push(if !fences.allows(connection, write.fence).await? {
             Err(StoreError::Fenced)
-        } else if is_retry && existence.lacks_account(connection, write).await? {
+        } else if is_retry && existence.is_account_missing(connection, write).await? {
             Err(StoreError::Broken(format!("the account {} does not exist", write.account)))
         } else {
             Ok(write.operation.apply(&write.account, connection, &mut pending).await?)
         });
     }
     pending.flush(connection).await?;
-    let applied = part.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
+    let applied = sub_batch.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
     let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
-    crate::search::update(connection, &applied, is_indexed).await?;
+    crate::search::update_index(connection, &applied, is_indexed).await?;
     Ok(outcomes)
 }
 
@@ -250,7 +250,7 @@ struct AccountExistenceCache<'a>(HashMap<&'a BareJid, bool>);
 
 impl<'a> AccountExistenceCache<'a> {
     /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
-    async fn lacks_account(&mut self, connection: &mut Connection, write: &'a Write) -> Result<bool, Fault> {
+    async fn is_account_missing(&mut self, connection: &mut Connection, write: &'a Write) -> Result<bool, Fault> {
         if !matches!(write.operation, Operation::Change(_)) {
             self.0.remove(&write.account);
         }
@@ -269,12 +269,12 @@ impl<'a> AccountExistenceCache<'a> {
 
 /// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
 /// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
-fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
-    let one_shard = part.iter().all(|write| write.fence.shard == part[0].fence.shard);
+fn split(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
+    let one_shard = sub_batch.iter().all(|write| write.fence.shard == sub_batch[0].fence.shard);
     match fault {
         Fault::Contended(_) | Fault::Broken(_) if !one_shard => {
             let mut parts: Vec<Vec<Write>> = Vec::new();
-            for write in part {
+            for write in sub_batch {
                 match parts.last_mut() {
                     Some(last) if last[0].fence.shard == write.fence.shard => last.push(write),
                     _ => parts.push(vec![write]),
@@ -282,18 +282,18 @@ fn split(mut part: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Wri
             }
             Ok(parts)
         }
-        Fault::Broken(_) if part.len() > 1 => {
-            let second_half = part.split_off(part.len() / 2);
-            Ok(vec![part, second_half])
+        Fault::Broken(_) if sub_batch.len() > 1 => {
+            let second_half = sub_batch.split_off(sub_batch.len() / 2);
+            Ok(vec![sub_batch, second_half])
         }
-        _ => Err(part),
+        _ => Err(sub_batch),
     }
 }
 
-fn fail_writes(part: Vec<Write>, fault: Fault) {
-    warn!(writes = part.len(), reason = %fault, "database write failed and the senders get errors; check the database");
+fn fail_writes(sub_batch: Vec<Write>, fault: Fault) {
+    warn!(writes = sub_batch.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);
-    for write in part {
+    for write in sub_batch {
         write.reply.send(Err(error.clone()));
     }
 }
@@ -311,7 +311,7 @@ mod tests {
     }
 
     fn shards(parts: &[Vec<Write>]) -> Vec<Vec<u32>> {
-        parts.iter().map(|part| part.iter().map(|write| write.fence.shard).collect()).collect()
+        parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
     }
 
     #[test]
@@ -340,9 +340,9 @@ mod tests {
     #[test]
     fn commit_with_unknown_outcome_is_retried_only_if_idempotent() {
         let failure = Failure { fault: Fault::Unavailable(String::new()), commit_unknown: true };
-        let mut part = vec![write(1)];
-        assert!(failure.is_retryable(&part));
-        part[0].operation = Operation::Remove;
-        assert!(!failure.is_retryable(&part));
+        let mut sub_batch = vec![write(1)];
+        assert!(failure.is_retryable(&sub_batch));
+        sub_batch[0].operation = Operation::Remove;
+        assert!(!failure.is_retryable(&sub_batch));
     }
 }

@@ -9,7 +9,7 @@ use crate::SqlStore;
 
 const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.
-const BATCH: usize = 500;
+const ROWS_PER_STATEMENT: usize = 500;
 
 impl SqlStore {
     /// Adds to a day's statistics. Each tuple is a host, a metric, a subject and the amount to add.
@@ -20,7 +20,7 @@ impl SqlStore {
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e.value ->> 0, e.value ->> 1, $2, e.value ->> 2, e.value ->> 3 \
          FROM json_each($1) e WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
     );
-        for rows in counts.chunks(BATCH) {
+        for rows in counts.chunks(ROWS_PER_STATEMENT) {
             self.query(sql, &[json!(rows).to_string().as_str().into(), day.into()]).await?;
         }
         Ok(())
@@ -36,7 +36,7 @@ impl SqlStore {
          FROM json_each($1) e CROSS JOIN accounts a WHERE a.account = e.value ->> 0 \
          ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",
     );
-        for rows in clients.chunks(BATCH) {
+        for rows in clients.chunks(ROWS_PER_STATEMENT) {
             self.query(sql, &[json!(rows).to_string().as_str().into(), now.into()]).await?;
         }
         Ok(())
@@ -53,14 +53,14 @@ impl SqlStore {
         UNION ALL SELECT $1, 'daily_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
         UNION ALL SELECT $1, 'monthly_active', $2, '', COUNT(*) FROM account_activity WHERE domain = $1 AND seen_at >= $4 \
         ) AS totals WHERE true ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
-        let month = (today - 29) * DAY_MS;
-        self.query(sql, &[host.into(), today.into(), (today * DAY_MS).into(), month.into()]).await?;
+        let month_start = (today - 29) * DAY_MS;
+        self.query(sql, &[host.into(), today.into(), (today * DAY_MS).into(), month_start.into()]).await?;
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2";
         self.query(sql, &[host.into(), today.into()]).await?;
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) SELECT * FROM ( \
         SELECT $1, 'client', $2, client, COUNT(*) AS users FROM account_activity WHERE domain = $1 AND seen_at >= $3 \
         GROUP BY client ORDER BY users DESC LIMIT 100) AS clients WHERE true ON CONFLICT DO NOTHING";
-        self.query(sql, &[host.into(), today.into(), month.into()]).await?;
+        self.query(sql, &[host.into(), today.into(), month_start.into()]).await?;
         // Keep only the 100 busiest rooms of the previous day.
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 AND subject NOT IN \
         (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'room' AND day = $2 ORDER BY value DESC LIMIT 100)";

@@ -33,7 +33,7 @@ pub struct UserQuery<'a> {
 }
 
 impl UserQuery<'_> {
-    fn pattern(&self) -> String {
+    fn like_pattern(&self) -> String {
         let text = self.search.replace('!', "!!").replace('%', "!%").replace('_', "!_");
         if text.contains('@') { format!("%{text}%") } else { format!("%{text}%@%") }
     }
@@ -72,7 +72,7 @@ macro_rules! select_users {
     };
 }
 
-fn read(row: &Record) -> Result<StoredUser, StoreError> {
+fn read_user(row: &Record) -> Result<StoredUser, StoreError> {
     Ok(StoredUser {
         account: row.text("account")?,
         is_locked: row.optional_text("locked")?.is_some(),
@@ -85,13 +85,13 @@ fn read(row: &Record) -> Result<StoredUser, StoreError> {
 impl SqlStore {
     /// Looks up one account.
     pub async fn user(&self, account: &BareJid) -> Result<Option<StoredUser>, StoreError> {
-        self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read).transpose()
+        self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read_user).transpose()
     }
 
     /// At most `limit` matching accounts in JID order, starting at `start`.
     pub async fn users(&self, query: UserQuery<'_>, start: &str, limit: u64) -> Result<Vec<StoredUser>, StoreError> {
         let sql = select_users!(matching!(), " AND a.account >= $4 ORDER BY a.account LIMIT $5");
-        let pattern = query.pattern();
+        let pattern = query.like_pattern();
         let params = [
             query.domain.into(),
             pattern.as_str().into(),
@@ -99,7 +99,7 @@ impl SqlStore {
             start.into(),
             limit.into(),
         ];
-        self.query(sql, &params).await?.iter().map(read).collect()
+        self.query(sql, &params).await?.iter().map(read_user).collect()
     }
 
     /// A page of matching accounts, sorted by `field`: `account`, `status`, `created`, `last_seen` or `client`. The query scans all
@@ -115,7 +115,7 @@ impl SqlStore {
             true => select_users!(matching!(), order_by!("DESC")),
             false => select_users!(matching!(), order_by!("ASC")),
         };
-        let (pattern, only_locked) = (query.pattern(), u64::from(query.only_locked));
+        let (pattern, only_locked) = (query.like_pattern(), u64::from(query.only_locked));
         let params = [
             query.domain.into(),
             pattern.as_str().into(),
@@ -124,7 +124,7 @@ impl SqlStore {
             limit.into(),
             offset.into(),
         ];
-        self.query(sql, &params).await?.iter().map(read).collect()
+        self.query(sql, &params).await?.iter().map(read_user).collect()
     }
 
     /// Counts the accounts that match `query`.
@@ -133,7 +133,7 @@ impl SqlStore {
             "SELECT COUNT(*) AS count FROM accounts a LEFT JOIN account_locks l ON l.account = a.account WHERE ",
             matching!()
         );
-        let pattern = query.pattern();
+        let pattern = query.like_pattern();
         let rows = self
             .query(sql, &[query.domain.into(), pattern.as_str().into(), u64::from(query.only_locked).into()])
             .await?;

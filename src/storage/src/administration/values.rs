@@ -22,7 +22,7 @@ pub struct StoredItem {
     pub value: Vec<u8>,
 }
 
-fn read(row: &Record) -> Result<AccountValue, StoreError> {
+fn read_account_value(row: &Record) -> Result<AccountValue, StoreError> {
     Ok(AccountValue {
         account: row.text("account")?,
         created_at: row.number("created_at")?,
@@ -42,14 +42,14 @@ impl SqlStore {
         let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $5 \
                    WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4";
         let params = [domain.into(), range.start.into(), range.end.into(), limit.into(), key.into()];
-        self.query(sql, &params).await?.iter().map(read).collect()
+        self.query(sql, &params).await?.iter().map(read_account_value).collect()
     }
 
     /// The next 10,000 accounts and entities of all domains after `after`, each with its value under `key`, which is empty if it has none.
     pub async fn all_accounts_with(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
                FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
-        self.query(sql, &[after.into(), key.into(), b""[..].into()]).await?.iter().map(read).collect()
+        self.query(sql, &[after.into(), key.into(), b""[..].into()]).await?.iter().map(read_account_value).collect()
     }
 
     /// The accounts of a domain that have a value under `key` and were created before `before`.

@@ -91,10 +91,10 @@ impl SqlStore {
     }
 
     /// Deletes the finished deliveries, except the newest `keep_count`.
-    pub async fn prune_deliveries(&self, webhook: &str, kept: u64) -> Result<(), StoreError> {
+    pub async fn prune_deliveries(&self, webhook: &str, keep_count: u64) -> Result<(), StoreError> {
         let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' AND id <= \
                  (SELECT id FROM webhook_deliveries WHERE webhook = $1 AND status <> 'pending' ORDER BY id DESC LIMIT 1 OFFSET $2)";
-        self.query(sql, &[webhook.into(), kept.into()]).await.map(drop)
+        self.query(sql, &[webhook.into(), keep_count.into()]).await.map(drop)
     }
 
     /// The deliveries up to the id `last`, newest first.

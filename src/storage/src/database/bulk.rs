@@ -13,7 +13,7 @@ use super::{Connection, Row, Value, bind};
 use crate::fault::Fault;
 
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
-const SIZES: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
+const SQLITE_ROW_COUNTS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The type of a column of `rows`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,9 +27,9 @@ pub(crate) enum ColumnType {
 
 /// A bulk statement and the column types of its `rows`.
 pub(crate) struct BulkStatement {
-    kinds: Vec<ColumnType>,
+    column_types: Vec<ColumnType>,
     postgres: String,
-    sqlite: [String; SIZES.len()],
+    sqlite: [String; SQLITE_ROW_COUNTS.len()],
 }
 
 impl BulkStatement {
@@ -45,9 +45,9 @@ impl BulkStatement {
             (1..).zip(columns).map(|(index, (_, kind))| format!("unnest(${index}::{})", kind.array_type())).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
         Self {
-            kinds: columns.iter().map(|(_, kind)| *kind).collect(),
+            column_types: columns.iter().map(|(_, kind)| *kind).collect(),
             postgres: with(format!("SELECT {}", arrays.join(", "))),
-            sqlite: SIZES.map(|size| or_fail(with(format!("VALUES {}", vec![row.as_str(); size].join(", "))))),
+            sqlite: SQLITE_ROW_COUNTS.map(|size| or_fail(with(format!("VALUES {}", vec![row.as_str(); size].join(", "))))),
         }
     }
 }
@@ -126,39 +126,39 @@ impl<'v> Chunk<'v, '_> {
 
 impl BulkStatement {
     fn in_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
-        let columns = self.kinds.len();
-        values.chunks(SIZES[SIZES.len() - 1] * columns).filter_map(move |values| {
-            let size = SIZES.iter().position(|size| size * columns >= values.len())?;
-            Some(Chunk { sql: self.sqlite[size].as_str(), values, padding: SIZES[size] * columns - values.len() })
+        let columns = self.column_types.len();
+        values.chunks(SQLITE_ROW_COUNTS[SQLITE_ROW_COUNTS.len() - 1] * columns).filter_map(move |values| {
+            let size = SQLITE_ROW_COUNTS.iter().position(|size| size * columns >= values.len())?;
+            Some(Chunk { sql: self.sqlite[size].as_str(), values, padding: SQLITE_ROW_COUNTS[size] * columns - values.len() })
         })
     }
 
     fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, Fault> {
         let mut arguments = PgArguments::default();
         // Reserve once to avoid repeated reallocation: a full batch is several hundred KiB.
-        Arguments::reserve(&mut arguments, self.kinds.len(), values.iter().map(Value::size).sum());
+        Arguments::reserve(&mut arguments, self.column_types.len(), values.iter().map(Value::size).sum());
         let mut query = sqlx::query_with::<Postgres, _>(self.postgres.as_str(), arguments);
-        for (column, kind) in self.kinds.iter().enumerate() {
-            let values = values.iter().skip(column).step_by(self.kinds.len());
+        for (column, kind) in self.column_types.iter().enumerate() {
+            let values = values.iter().skip(column).step_by(self.column_types.len());
             let bound = match kind {
-                ColumnType::Integer => query.try_bind(collect(values, |value| match value {
+                ColumnType::Integer => query.try_bind(collect_column(values, |value| match value {
                     Value::Integer(value) => Some(value),
                     _ => None,
                 })?),
-                ColumnType::Boolean => query.try_bind(collect(values, |value| match value {
+                ColumnType::Boolean => query.try_bind(collect_column(values, |value| match value {
                     Value::Boolean(value) => Some(value),
                     _ => None,
                 })?),
-                ColumnType::Text => query.try_bind(collect(values, |value| match value {
+                ColumnType::Text => query.try_bind(collect_column(values, |value| match value {
                     Value::Jid(value) => Some(value.as_str()),
                     Value::Text(value) => Some(value),
                     _ => None,
                 })?),
-                ColumnType::OptionalText => query.try_bind(collect(values, |value| match value {
+                ColumnType::OptionalText => query.try_bind(collect_column(values, |value| match value {
                     Value::OptionalText(value) => Some(value),
                     _ => None,
                 })?),
-                ColumnType::OptionalBytes => query.try_bind(collect(values, |value| match value {
+                ColumnType::OptionalBytes => query.try_bind(collect_column(values, |value| match value {
                     Value::Bytes(value) => Some(Some(value)),
                     Value::OptionalBytes(value) => Some(value),
                     _ => None,
@@ -171,7 +171,7 @@ impl BulkStatement {
 }
 
 /// Collects one column's values. Fails if `convert` rejects a value because it has the wrong type.
-fn collect<'v, 'a: 'v, T>(
+fn collect_column<'v, 'a: 'v, T>(
     values: impl Iterator<Item = &'v Value<'a>>,
     convert: impl Fn(Value<'a>) -> Option<T>,
 ) -> Result<Vec<T>, Fault> {

@@ -79,7 +79,7 @@ impl Server {
     /// closing the connection releases it. If no migration is missing, the role needs no right to change the schema.
     pub(super) async fn migrate(&self) -> Result<(), Fault> {
         let (mut connection, mut second) = (self.connect_unconfigured().await?, self.connect_unconfigured().await?);
-        if with_timeout(OPERATION_TIMEOUT, "a query", share_backends(&mut connection, &mut second)).await? {
+        if with_timeout(OPERATION_TIMEOUT, "a query", pooler_shares_backends(&mut connection, &mut second)).await? {
             return Err(Fault::Unsuitable(
                 "the connection pooler is in transaction or statement mode, which loses session settings and prepared \
                  statements. Set pool_mode = session in PgBouncer, or connect directly"
@@ -130,13 +130,13 @@ async fn refuse_standby(connection: &mut PgConnection) -> Result<(), sqlx::Error
 }
 
 /// Whether a connection pooler moves connections between PostgreSQL backend processes. In session mode, each keeps its own backend.
-async fn share_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
+async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
     async fn backend(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
         connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)
     }
-    let (one, again) = (backend(first).await?, backend(first).await?);
-    let other = backend(second).await?;
-    Ok(one != again || one == other || backend(first).await? != one || backend(second).await? != other)
+    let (first_pid, first_pid_again) = (backend(first).await?, backend(first).await?);
+    let second_pid = backend(second).await?;
+    Ok(first_pid != first_pid_again || first_pid == second_pid || backend(first).await? != first_pid || backend(second).await? != second_pid)
 }
 
 async fn is_migrated(connection: &mut PgConnection) -> Result<bool, Fault> {

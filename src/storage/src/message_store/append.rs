@@ -14,7 +14,7 @@ use crate::fault::Fault;
 static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
 /// Inserts entries that may already exist. This costs more: PostgreSQL looks up each entry first, locks its slot, and writes an extra
 /// record for it.
-static APPEND_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
+static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
 /// Builds the insert statement. A nonexistent account has no message store and thus no owner number, so the database rejects its rows.
 fn insert_statement(on_conflict: &str) -> BulkStatement {
@@ -72,7 +72,7 @@ impl<'a> PendingEntries<'a> {
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         write(connection, &APPEND, &new).await?;
-        write(connection, &APPEND_MISSING, &others).await?;
+        write(connection, &APPEND_IF_MISSING, &others).await?;
         let count = |predicate: fn(&MessageEntry) -> bool| {
             new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
         };

@@ -89,9 +89,9 @@ impl QueryShape {
         }
         match (self.ids, self.selection) {
             (Some(size), _) => {
-                let each =
+                let per_id_statements =
                     (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
-                sql = each.collect::<Vec<_>>().join(" UNION ALL ");
+                sql = per_id_statements.collect::<Vec<_>>().join(" UNION ALL ");
             }
             (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4",
             (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4",
@@ -157,8 +157,8 @@ impl<'a> MessageQuery<'a> {
     /// the query does not filter by id.
     fn id_chunks(&self) -> Vec<Option<Vec<StoredId>>> {
         let StoredQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
-        let between = |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
-        let mut ids: Vec<_> = ids.iter().copied().filter(between).collect();
+        let is_in_range = |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
+        let mut ids: Vec<_> = ids.iter().copied().filter(is_in_range).collect();
         ids.sort_unstable();
         ids.dedup();
         if *backwards {

@@ -9,7 +9,7 @@ use crate::{PostgresOptions, SqlStore};
 
 /// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
 fn assert_uses_index(plan: &str, index: PlannedIndex, sql: &str) {
-    let wanted: &[&str] = match index {
+    let expected: &[&str] = match index {
         PlannedIndex::Key => &["sqlite_autoindex_log_entries_1 (owner=? AND id>? AND id<?)", "log_entries_pkey"],
         PlannedIndex::KeyById => &["(owner=? AND id=?)", "Index Cond: ((owner = $0) AND (id = "],
         PlannedIndex::Peer => {
@@ -18,9 +18,9 @@ fn assert_uses_index(plan: &str, index: PlannedIndex, sql: &str) {
         PlannedIndex::Offline => &["log_entries_waiting (owner=? AND id>? AND id<?)", "log_entries_waiting on"],
         PlannedIndex::OfflineBulkLookup => &["log_entries_waiting (owner=?)", "log_entries_waiting on"],
     };
-    assert!(wanted.iter().any(|wanted| plan.contains(wanted)), "{sql}\n{plan}");
-    for bad in ["SCAN log_entries", "TEMP B-TREE", "Seq Scan", "Sort", "Bitmap"] {
-        assert!(!plan.contains(bad), "{sql}\n{plan}");
+    assert!(expected.iter().any(|expected| plan.contains(expected)), "{sql}\n{plan}");
+    for forbidden_step in ["SCAN log_entries", "TEMP B-TREE", "Seq Scan", "Sort", "Bitmap"] {
+        assert!(!plan.contains(forbidden_step), "{sql}\n{plan}");
     }
 }
 

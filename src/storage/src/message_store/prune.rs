@@ -90,12 +90,12 @@ async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
     let deleted = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
-    unindex(reader, number, &deleted).await?;
+    remove_from_search_index(reader, number, &deleted).await?;
     Ok(deleted.len() as u64)
 }
 
 /// Removes deleted entries, and any older ones, from the search index.
-async fn unindex(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
+async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
     if let Some(last) = deleted.iter().filter_map(|row| row.number("id").ok()).max() {
         reader.rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::number(last)]).await?;
     }
@@ -103,7 +103,7 @@ async fn unindex(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<
 }
 
 /// Removes an emptied message store from the search index. An interrupted or concurrent pruning step may have left index entries.
-async fn unindex_all(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
+async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
     while reader.rows(sql, &[number, Value::number(batch_size)]).await?.len() as u64 == batch_size {}
@@ -121,11 +121,11 @@ async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, Stor
                    FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
         let remaining = limit - deleted;
         let found = reader.rows(sql, &[number, Value::number(remaining)]).await?;
-        unindex(reader, number, &found).await?;
+        remove_from_search_index(reader, number, &found).await?;
         let found = found.len() as u64;
         deleted += found;
         if found < remaining {
-            unindex_all(reader, number, limit).await?;
+            clear_search_index(reader, number, limit).await?;
             reader.rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
         }
     }

@@ -29,9 +29,9 @@ impl Server {
         assert!(status.success());
     }
 
-    fn run_script(&self, verb: &str) -> String {
+    fn run_script(&self, action: &str) -> String {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/postgres");
-        let output = Command::new(script).arg(verb).env("VESTA_POSTGRES_DIR", &self.directory).output();
+        let output = Command::new(script).arg(action).env("VESTA_POSTGRES_DIR", &self.directory).output();
         let output = output.expect("tests/postgres runs");
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).expect("text").trim().to_owned()

@@ -8,7 +8,7 @@ use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
 
-use crate::support::{LEADER, NOW, TestDatabase, account, jid, leader};
+use crate::support::{LEADER, NOW, TestDatabase, account, jid, leader_fence};
 
 const JULIET: &str = "juliet@capulet.example/balcony";
 const NURSE: &str = "nurse@capulet.example/kitchen";
@@ -63,7 +63,7 @@ pub const ARCHIVED: StoredQuery = StoredQuery {
 pub const OFFLINE: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVED };
 
 /// An empty list of entry numbers.
-pub const NONE: [u64; 0] = [];
+pub const NO_ENTRIES: [u64; 0] = [];
 
 /// Returns the numbers of the entries that `query` selects. Also asserts that `log_count` agrees with an unlimited page.
 pub async fn query_entry_numbers(store: &SqlStore, account: &BareJid, query: &StoredQuery) -> Vec<u64> {
@@ -111,13 +111,13 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
         (entry.id, entry.ingress, entry.origin)
     };
     let two = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2)] };
-    assert_eq!(store.log_state(leader(1, 2), &romeo, 2).await, Ok(two));
+    assert_eq!(store.log_state(leader_fence(1, 2), &romeo, 2).await, Ok(two));
     let none = MessageStoreState { last: id(3), waiting: 2, recent: Vec::new() };
-    assert_eq!(store.log_state(leader(1, 2), &romeo, 0).await, Ok(none));
+    assert_eq!(store.log_state(leader_fence(1, 2), &romeo, 0).await, Ok(none));
     let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2), dedup_keys(1)] };
-    assert_eq!(store.log_state(leader(1, 2), &romeo, 9).await, Ok(all));
+    assert_eq!(store.log_state(leader_fence(1, 2), &romeo, 9).await, Ok(all));
     assert_eq!(
-        store.log_state(leader(1, 2), &jid("nobody@montague.example"), 9).await,
+        store.log_state(leader_fence(1, 2), &jid("nobody@montague.example"), 9).await,
         Ok(MessageStoreState::default())
     );
     store.close().await;
@@ -127,7 +127,7 @@ pub async fn reading_message_store_state_fences_the_older_leader(database: &Test
     let (old, new) = (database.open().await, database.open().await);
     let romeo = account(&old, "romeo@montague.example").await;
     append(&old, &romeo, [entry(1, JULIET)]).await;
-    assert_eq!(new.log_state(leader(1, 2), &romeo, 0).await.map(|state| state.last), Ok(id(1)));
+    assert_eq!(new.log_state(leader_fence(1, 2), &romeo, 0).await.map(|state| state.last), Ok(id(1)));
     let late = old.write(LEADER, &romeo, vec![Change::Log(entry(2, JULIET))]).await;
     assert_eq!(late, Err(StoreError::Fenced));
     assert_eq!(old.log_state(LEADER, &romeo, 0).await, Err(StoreError::Fenced));
@@ -158,7 +158,7 @@ pub async fn offline_messages_stay_pending_until_marked_delivered(database: &Tes
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
     assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 5]);
     mark_delivered(&store, &romeo, StoredId(u64::MAX)).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
     assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5]);
     store.close().await;
 }
@@ -175,8 +175,8 @@ pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &Tes
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
     // More accounts than one statement queries.
     let others = (0..150).map(|number| jid(&format!("servant{number}@capulet.example")));
-    let asked: Vec<_> = [romeo.clone(), benvolio].into_iter().chain(others).chain([nurse.clone()]).collect();
-    assert_eq!(store.log_waits(&asked).await, Ok(vec![romeo, nurse]));
+    let queried_accounts: Vec<_> = [romeo.clone(), benvolio].into_iter().chain(others).chain([nurse.clone()]).collect();
+    assert_eq!(store.log_waits(&queried_accounts).await, Ok(vec![romeo, nurse]));
     store.close().await;
 }
 
@@ -225,7 +225,7 @@ pub async fn appending_an_existing_id_leaves_the_message_unchanged(database: &Te
     let other = MessageEntry { stanza: "<message/>".into(), ..archived_offline(1) };
     append(&store, &romeo, [other, entry(3, JULIET)]).await;
     assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
     assert_eq!(store.log_page(&romeo, &ARCHIVED).await.expect("reads")[0].stanza, entry(1, JULIET).stanza);
     store.close().await;
 }
@@ -255,9 +255,9 @@ pub async fn message_query_applies_all_filters_together(database: &TestDatabase)
     append(&store, &romeo, (21..=24).map(offline_only)).await;
     append(&store, &tybalt, (1..=20).map(|number| entry(number, JULIET))).await;
 
-    let of = |peer: &str| Some(peer.parse().expect("a JID"));
-    let some = |numbers: &[u64]| Some(numbers.iter().map(|number| id(*number)).collect());
-    let juliet = StoredQuery { peer: of("juliet@capulet.example"), ..ARCHIVED };
+    let peer_filter = |peer: &str| Some(peer.parse().expect("a JID"));
+    let id_filter = |numbers: &[u64]| Some(numbers.iter().map(|number| id(*number)).collect());
+    let juliet = StoredQuery { peer: peer_filter("juliet@capulet.example"), ..ARCHIVED };
     let cases = [
         (ARCHIVED, (1..=20).collect::<Vec<u64>>()),
         (StoredQuery { limit: 3, ..ARCHIVED }, vec![1, 2, 3]),
@@ -272,21 +272,21 @@ pub async fn message_query_applies_all_filters_together(database: &TestDatabase)
         (juliet.clone(), vec![2, 3, 5, 7, 8, 10, 12, 13, 15, 17, 18, 20]),
         (StoredQuery { limit: 2, backwards: true, ..juliet.clone() }, vec![18, 20]),
         (StoredQuery { after: Some(id(5)), before: Some(id(12)), ..juliet.clone() }, vec![7, 8, 10]),
-        (StoredQuery { peer: of(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
+        (StoredQuery { peer: peer_filter(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
         (
-            StoredQuery { peer: of("juliet@capulet.example/balcony2"), after: Some(id(3)), limit: 2, ..ARCHIVED },
+            StoredQuery { peer: peer_filter("juliet@capulet.example/balcony2"), after: Some(id(3)), limit: 2, ..ARCHIVED },
             vec![8, 13],
         ),
-        (StoredQuery { peer: of("romeo@montague.example"), ..ARCHIVED }, vec![]),
-        (StoredQuery { ids: some(&[4, 2, 99, 4, 22]), ..ARCHIVED }, vec![2, 4]),
-        (StoredQuery { ids: some(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVED }, vec![4, 7]),
-        (StoredQuery { ids: some(&[2, 4, 7]), after: Some(id(2)), ..juliet }, vec![7]),
-        (StoredQuery { ids: some(&[]), ..ARCHIVED }, vec![]),
+        (StoredQuery { peer: peer_filter("romeo@montague.example"), ..ARCHIVED }, vec![]),
+        (StoredQuery { ids: id_filter(&[4, 2, 99, 4, 22]), ..ARCHIVED }, vec![2, 4]),
+        (StoredQuery { ids: id_filter(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVED }, vec![4, 7]),
+        (StoredQuery { ids: id_filter(&[2, 4, 7]), after: Some(id(2)), ..juliet }, vec![7]),
+        (StoredQuery { ids: id_filter(&[]), ..ARCHIVED }, vec![]),
         (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVED }, (1..=19).collect()),
         (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVED }, vec![19, 20]),
         (OFFLINE, vec![21, 22, 23, 24]),
-        (StoredQuery { peer: of(JULIET), after: Some(id(21)), limit: 2, ..OFFLINE }, vec![22, 23]),
-        (StoredQuery { ids: some(&[1, 24]), ..OFFLINE }, vec![24]),
+        (StoredQuery { peer: peer_filter(JULIET), after: Some(id(21)), limit: 2, ..OFFLINE }, vec![22, 23]),
+        (StoredQuery { ids: id_filter(&[1, 24]), ..OFFLINE }, vec![24]),
     ];
     for (query, expected) in cases {
         assert_eq!(query_entry_numbers(&store, &romeo, &query).await, expected, "{query:?}");
@@ -299,7 +299,7 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(databas
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, (1..=5).map(offline_only)).await;
     assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
     account(&store, "romeo@montague.example").await;
@@ -314,7 +314,7 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(databas
 
 pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database: &TestDatabase) {
     let store = database.open().await;
-    let (mut accounts, mut left) = (Vec::new(), 0);
+    let (mut accounts, mut remaining) = (Vec::new(), 0);
     // More accounts than one batch covers.
     for number in 0..300 {
         accounts.push(account(&store, &format!("romeo{number}@montague.example")).await);
@@ -327,13 +327,13 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
             [entry(1, JULIET), archived_offline(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)],
         )
         .await;
-        left += 3;
+        remaining += 3;
     }
-    left -= 3;
-    while left > 0 {
-        let expected = left.min(4);
+    remaining -= 3;
+    while remaining > 0 {
+        let expected = remaining.min(4);
         assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(expected));
-        left -= expected;
+        remaining -= expected;
     }
     assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(0));
     assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, [2, 9]);
@@ -341,7 +341,7 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
 
     mark_delivered(&store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
-    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, NO_ENTRIES);
     store.close().await;
 }
 

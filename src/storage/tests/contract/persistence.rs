@@ -8,7 +8,7 @@ use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 
 use crate::message_store::{OFFLINE, archived_offline, query_entry_numbers};
-use crate::support::{LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader, stored_credentials};
+use crate::support::{LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader_fence, stored_credentials};
 
 pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
     let store = database.open().await;
@@ -71,9 +71,9 @@ pub async fn verifiers_are_replaced_as_a_whole(database: &TestDatabase) {
 pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &TestDatabase) {
     let store = database.open().await;
     for number in 0..40_u8 {
-        let own = credentials(&[Hash::Sha1, Hash::Sha256], number);
-        let made = store.create_account(LEADER, &jid(&format!("account{number}@montague.example")), &own, NOW).await;
-        assert_eq!(made, Ok(true));
+        let account_credentials = credentials(&[Hash::Sha1, Hash::Sha256], number);
+        let created = store.create_account(LEADER, &jid(&format!("account{number}@montague.example")), &account_credentials, NOW).await;
+        assert_eq!(created, Ok(true));
     }
     for concurrency in [1, 2, 9, 45_u8] {
         let reads = (0..concurrency).map(|number| {
@@ -84,9 +84,9 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
                 (number, futures_util::join!(stored_credentials(store, &account), stored_credentials(store, &account)))
             }
         });
-        for (number, (once, again)) in futures_util::future::join_all(reads).await {
+        for (number, (first_read, second_read)) in futures_util::future::join_all(reads).await {
             let hashes: &[Hash] = if number < 40 { &[Hash::Sha1, Hash::Sha256] } else { &[] };
-            for found in [once, again] {
+            for found in [first_read, second_read] {
                 assert_eq!(comparable(&found), comparable(&credentials(hashes, number)));
             }
         }
@@ -257,14 +257,14 @@ pub async fn deployment_secret_is_created_once(database: &TestDatabase) {
 pub async fn data_and_fences_survive_a_restart(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader(2, 1), &romeo, vec![Change::Log(archived_offline(1))]).await, Ok(()));
+    assert_eq!(store.write(leader_fence(2, 1), &romeo, vec![Change::Log(archived_offline(1))]).await, Ok(()));
     let generation = store.next_generation().await.expect("a number");
     store.close().await;
 
     let store = database.open().await;
     assert_eq!(store.ping().await, Ok(()));
     assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1]);
-    assert!(store.write(leader(1, 9), &romeo, Vec::new()).await.is_err(), "the fence survives too");
+    assert!(store.write(leader_fence(1, 9), &romeo, Vec::new()).await.is_err(), "the fence survives too");
     assert!(store.next_generation().await.expect("a number") > generation);
     store.close().await;
 }

@@ -29,7 +29,7 @@ impl TestDatabase {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let schema = format!("test_{}_{number}", std::process::id());
-        run(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
+        execute_on_postgres(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
         TestDatabase::Postgres { server, schema }
     }
 
@@ -59,7 +59,7 @@ impl TestDatabase {
                 connection.close().await.expect("the connection closes");
             }
             TestDatabase::Postgres { server, schema } => {
-                run(server, format!("SET search_path = {schema}; {sql}")).await
+                execute_on_postgres(server, format!("SET search_path = {schema}; {sql}")).await
             }
         }
     }
@@ -90,12 +90,12 @@ impl TestDatabase {
 
     pub async fn remove(self) {
         if let TestDatabase::Postgres { server, schema } = self {
-            run(&server, format!("DROP SCHEMA {schema} CASCADE")).await;
+            execute_on_postgres(&server, format!("DROP SCHEMA {schema} CASCADE")).await;
         }
     }
 }
 
-async fn run(server: &str, sql: String) {
+async fn execute_on_postgres(server: &str, sql: String) {
     let mut connection = PgConnection::connect(server).await.expect("VESTA_TEST_POSTGRES names a server that answers");
     connection.execute(sqlx::raw_sql(sqlx::AssertSqlSafe(sql))).await.expect("the statement succeeds");
     connection.close().await.expect("the connection closes");
@@ -106,7 +106,7 @@ pub fn jid(text: &str) -> BareJid {
 }
 
 /// The fence of a leader of shard 1.
-pub fn leader(generation: u64, term: u64) -> Fence {
+pub fn leader_fence(generation: u64, term: u64) -> Fence {
     Fence { shard: 1, generation, term }
 }
 
@@ -156,7 +156,7 @@ pub async fn stored_credentials(store: &SqlStore, account: &BareJid) -> Credenti
 pub async fn account(store: &SqlStore, text: &str) -> BareJid {
     use vesta_engine::Store;
     let account = jid(text);
-    let made = store.create_account(LEADER, &account, &credentials(&[Hash::Sha256], 1), NOW).await;
-    assert_eq!(made, Ok(true));
+    let created = store.create_account(LEADER, &account, &credentials(&[Hash::Sha256], 1), NOW).await;
+    assert_eq!(created, Ok(true));
     account
 }

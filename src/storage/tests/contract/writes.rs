@@ -7,8 +7,8 @@ use tokio::task::JoinSet;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, Store, StoreError};
 
-use crate::message_store::{ARCHIVED, NONE, OFFLINE, entry, id, offline_only, query_entry_numbers};
-use crate::support::{LEADER, TestDatabase, account, jid, leader};
+use crate::message_store::{ARCHIVED, NO_ENTRIES, OFFLINE, entry, id, offline_only, query_entry_numbers};
+use crate::support::{LEADER, TestDatabase, account, jid, leader_fence};
 
 fn put(key: &str, value: &str) -> Vec<Change> {
     vec![Change::DataPut { key: key.into(), value: value.to_owned().into() }]
@@ -24,7 +24,7 @@ pub async fn changes_in_one_write_are_atomic(database: &TestDatabase) {
     let changes = vec![Change::LogSettle { from: id(1), up_to: id(1) }, store_message(2)];
     let outcome = store.write(LEADER, &nobody, changes).await;
     assert!(matches!(outcome, Err(StoreError::Broken(_))), "data needs an account: {outcome:?}");
-    assert_eq!(query_entry_numbers(&store, &nobody, &ARCHIVED).await, NONE);
+    assert_eq!(query_entry_numbers(&store, &nobody, &ARCHIVED).await, NO_ENTRIES);
     store.close().await;
 }
 
@@ -42,11 +42,11 @@ pub async fn repeating_a_write_is_idempotent(database: &TestDatabase) {
 pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
     let (old, new) = (database.open().await, database.open().await);
     let romeo = account(&old, "romeo@montague.example").await;
-    assert_eq!(new.write(leader(1, 2), &romeo, put("by", "new")).await, Ok(()));
-    assert_eq!(old.write(leader(1, 1), &romeo, put("by", "old")).await, Err(StoreError::Fenced));
-    assert_eq!(old.remove_account(leader(1, 1), &romeo).await, Err(StoreError::Fenced));
+    assert_eq!(new.write(leader_fence(1, 2), &romeo, put("by", "new")).await, Ok(()));
+    assert_eq!(old.write(leader_fence(1, 1), &romeo, put("by", "old")).await, Err(StoreError::Fenced));
+    assert_eq!(old.remove_account(leader_fence(1, 1), &romeo).await, Err(StoreError::Fenced));
     assert_eq!(new.data(&romeo, "by").await, Ok(Some("new".into())));
-    assert_eq!(new.write(leader(1, 2), &romeo, put("by", "new still")).await, Ok(()));
+    assert_eq!(new.write(leader_fence(1, 2), &romeo, put("by", "new still")).await, Ok(()));
     old.close().await;
     new.close().await;
 }
@@ -54,9 +54,9 @@ pub async fn an_older_leader_is_fenced_off(database: &TestDatabase) {
 pub async fn newer_generation_outranks_any_term_of_an_older_one(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader(1, 9), &romeo, put("a", "1")).await, Ok(()));
-    assert_eq!(store.write(leader(2, 1), &romeo, put("a", "2")).await, Ok(()));
-    assert_eq!(store.write(leader(1, 10), &romeo, put("a", "3")).await, Err(StoreError::Fenced));
+    assert_eq!(store.write(leader_fence(1, 9), &romeo, put("a", "1")).await, Ok(()));
+    assert_eq!(store.write(leader_fence(2, 1), &romeo, put("a", "2")).await, Ok(()));
+    assert_eq!(store.write(leader_fence(1, 10), &romeo, put("a", "3")).await, Err(StoreError::Fenced));
     assert_eq!(store.data(&romeo, "a").await, Ok(Some("2".into())));
     store.close().await;
 }
@@ -64,9 +64,9 @@ pub async fn newer_generation_outranks_any_term_of_an_older_one(database: &TestD
 pub async fn fence_applies_only_to_its_shard(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader(5, 5), &romeo, put("a", "1")).await, Ok(()));
-    let elsewhere = Fence { shard: 2, generation: 1, term: 1 };
-    assert_eq!(store.write(elsewhere, &romeo, put("a", "2")).await, Ok(()));
+    assert_eq!(store.write(leader_fence(5, 5), &romeo, put("a", "1")).await, Ok(()));
+    let other_shard = Fence { shard: 2, generation: 1, term: 1 };
+    assert_eq!(store.write(other_shard, &romeo, put("a", "2")).await, Ok(()));
     store.close().await;
 }
 
@@ -165,11 +165,11 @@ pub async fn duplicate_message_does_not_fail_the_rest_of_its_batch(database: &Te
 pub async fn fenced_write_does_not_fail_the_rest_of_its_batch(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader(1, 5), &romeo, Vec::new()).await, Ok(()));
+    assert_eq!(store.write(leader_fence(1, 5), &romeo, Vec::new()).await, Ok(()));
     let (first, fenced, second) = tokio::join!(
-        store.write(leader(1, 5), &romeo, put("a", "1")),
-        store.write(leader(1, 4), &romeo, put("a", "2")),
-        store.write(leader(1, 6), &romeo, put("b", "1")),
+        store.write(leader_fence(1, 5), &romeo, put("a", "1")),
+        store.write(leader_fence(1, 4), &romeo, put("a", "2")),
+        store.write(leader_fence(1, 6), &romeo, put("b", "1")),
     );
     assert_eq!((first, fenced, second), (Ok(()), Err(StoreError::Fenced), Ok(())));
     assert_eq!(store.data(&romeo, "a").await, Ok(Some("1".into())));
@@ -236,20 +236,20 @@ pub async fn closing_the_store_calls_back_every_pending_write(database: &TestDat
 
 /// Runs the futures concurrently. The first poll is in iteration order, which fixes the order in which the writes are queued.
 async fn join_in_order<T>(futures: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
-    let mut waiting: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
+    let mut pending: Vec<_> = futures.map(|future| (Box::pin(future), None)).collect();
     std::future::poll_fn(|context| {
-        for (future, outcome) in &mut waiting {
+        for (future, outcome) in &mut pending {
             if outcome.is_none()
                 && let std::task::Poll::Ready(value) = future.as_mut().poll(context)
             {
                 *outcome = Some(value);
             }
         }
-        match waiting.iter().all(|(_, outcome)| outcome.is_some()) {
+        match pending.iter().all(|(_, outcome)| outcome.is_some()) {
             true => std::task::Poll::Ready(()),
             false => std::task::Poll::Pending,
         }
     })
     .await;
-    waiting.into_iter().filter_map(|(_, outcome)| outcome).collect()
+    pending.into_iter().filter_map(|(_, outcome)| outcome).collect()
 }
