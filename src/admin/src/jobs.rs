@@ -19,9 +19,9 @@ async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
         tokio::time::sleep(job.interval.max(INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
-            if is_enabled && admin.router.leads(&host) {
+            if is_enabled && admin.router.leads_shard_of(&host) {
                 let outcome = (job.run)(admin.server_call(), host.clone()).await;
-                admin.router.metrics.module_event(
+                admin.router.metrics.count_module_event(
                     job.module,
                     if outcome.is_ok() { "job_done" } else { "job_failed" },
                     1,

@@ -39,7 +39,7 @@ impl Router {
         let mut rows = Vec::new();
         for leading in self.led_shards() {
             leading.state.read(|state| {
-                let wanted = state.all().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
+                let wanted = state.all_records().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
                 rows.extend(wanted.take(limit - rows.len()).map(|record| SessionRecord {
                     jid: record.session.jid.clone(),
                     manager: record.manager.name.to_string(),
@@ -173,7 +173,7 @@ impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = "cluster status"))]
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
         let router = &self.router;
-        let (Some((cluster, own)), Some(meta)) = (router.member(), router.meta()) else {
+        let (Some((cluster, own_node)), Some(meta)) = (router.member(), router.meta()) else {
             return Err(unavailable("this router has not joined a cluster yet; it is waiting for the other routers"));
         };
         let state = meta.read(|machine| machine.0.clone());
@@ -182,7 +182,7 @@ impl Administration for RouterAdministration {
                 MemberStatus::Replaced => {
                     (false, Some("replaced by a router with the same name and a new disk".into()))
                 }
-                _ if info.node == own => (true, router.not_ready_reason()),
+                _ if info.node == own_node => (true, router.not_ready_reason()),
                 _ => router.check_peer(info).await,
             };
             RouterStatus {
@@ -199,7 +199,7 @@ impl Administration for RouterAdministration {
         let mut groups = vec![Router::group_status(meta, None, None)];
         groups.extend(state.placements().map(|(shard, placement)| router.shard_status(shard, placement)));
         let is_lost = |node| routers.iter().any(|router| router.node == node && !router.reachable);
-        let situation = cluster::placer::planner_input(router, &state, is_lost);
+        let view = cluster::placer::planner_input(router, &state, is_lost);
         Ok(ClusterStatus {
             cluster: format!("{:016x}", cluster.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -210,7 +210,7 @@ impl Administration for RouterAdministration {
                 reachable: router.store.ping().await.is_ok(),
                 description: (self.database_description)(),
             },
-            unsettled_shards: meta::plan::count_unsettled_shards(&situation),
+            unsettled_shards: meta::plan::count_unsettled_shards(&view),
             max_routers: state.size(),
             feature_level: state.feature_level(),
         })

@@ -23,8 +23,8 @@ pub fn random<const N: usize>() -> [u8; N] {
 
 /// A random duration between `shortest` and `longest`.
 pub fn random_duration(shortest: Duration, longest: Duration) -> Duration {
-    let share = f64::from(u32::from_le_bytes(random())) / f64::from(u32::MAX);
-    shortest + longest.saturating_sub(shortest).mul_f64(share)
+    let fraction = f64::from(u32::from_le_bytes(random())) / f64::from(u32::MAX);
+    shortest + longest.saturating_sub(shortest).mul_f64(fraction)
 }
 
 /// A random identifier of 128 bit, as 26 letters and digits.

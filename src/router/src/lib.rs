@@ -22,7 +22,7 @@ pub mod cluster;
 pub mod config;
 mod federation;
 pub mod inspection;
-mod leftovers;
+mod empty_entities;
 mod links;
 mod login;
 pub mod meta;

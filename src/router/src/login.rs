@@ -68,7 +68,7 @@ impl Router {
     ) {
         let Ok(permit) = self.sasl_pending.clone().try_acquire_owned() else {
             queues::AUTHENTICATION.record_overflow();
-            return self.send_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
+            return self.send_login_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
         };
         let (router, span) = (self.clone(), Span::child_of(trace));
         let work = Box::pin(async move {
@@ -82,9 +82,9 @@ impl Router {
             };
             span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text("login"))]);
             match verification {
-                Verification::Decided(verdict) => router.send_verdict(&manager, request, verdict, None),
+                Verification::Decided(verdict) => router.send_login_verdict(&manager, request, verdict, None),
                 Verification::Pending(verified) => {
-                    leader.submit_or_refuse(&verified.account().clone(), Work::Admit { manager, request, verified })
+                    leader.submit_or_refuse(&verified.account().clone(), Work::AdmitLogin { manager, request, verified })
                 }
             }
             drop(permit);

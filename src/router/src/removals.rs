@@ -24,19 +24,19 @@ pub async fn run(router: Arc<Router>) {
         tokio::time::sleep(INTERVAL).await;
         // An unavailable database is reported elsewhere.
         if !router.store.is_away()
-            && let Err(error) = finish_all(&router).await
+            && let Err(error) = finish_pending_removals(&router).await
         {
             tracing::warn!(%error, "could not list pending account removals; will retry");
         }
     }
 }
 
-async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
+async fn finish_pending_removals(router: &Arc<Router>) -> Result<(), StoreError> {
     let mut after = None;
     loop {
         let mut accounts = router.store.pending_removals(after.as_ref(), PAGE_SIZE).await?;
         for account in accounts.iter().filter(|account| router.engine().routes().is_host(account.domain())) {
-            finish(router, account).await;
+            finish_removal(router, account).await;
         }
         if accounts.len() < PAGE_SIZE as usize {
             return Ok(());
@@ -46,7 +46,7 @@ async fn finish_all(router: &Arc<Router>) -> Result<(), StoreError> {
 }
 
 /// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's next leader.
-async fn finish(router: &Arc<Router>, account: &BareJid) {
+async fn finish_removal(router: &Arc<Router>, account: &BareJid) {
     let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shards())) else { return };
     let (reply, outcome) = oneshot::channel();
     if leader.submit(account, Work::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()

@@ -144,7 +144,7 @@ impl Router {
     /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new one, and a
     /// bootstrapping router that has lost its own disk would bootstrap a second cluster.
     pub async fn identity(&self) -> Identity {
-        let member = self.stored_member().await;
+        let member = self.wait_for_stored_membership().await;
         Identity {
             name: self.config.name.clone(),
             member,
@@ -194,7 +194,7 @@ impl Router {
     /// Waits until the cluster is bootstrapped.
     pub async fn wait_until_bootstrapped(&self) {
         // The sender lives as long as the router.
-        let _ = self.status.bootstrapped.subscribe().wait_for(|founded| *founded).await;
+        let _ = self.status.bootstrapped.subscribe().wait_for(|is_bootstrapped| *is_bootstrapped).await;
     }
 
     /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached sessions as offline
@@ -213,7 +213,7 @@ impl Router {
     /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
         // Nothing important is lost at the timeout: a remaining stanza is either presence, or a client's, which its manager retransmits.
-        let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.drained()).await;
+        let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.wait_until_drained()).await;
         self.cancel.cancel();
         for leader in self.all_shard_leaders() {
             leader.end().await;

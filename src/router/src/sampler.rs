@@ -65,7 +65,7 @@ fn sample_shards(router: &Router) {
     gauges.leaderless.set(leaderless);
     gauges.apply_lag.set(lag as i64);
     let peers = Vec::from_iter(router.peers().into_iter().map(|(_, it)| (it.state, it.messages, it.oldest)));
-    router.metrics.peers.sample(&peers, router.engine().settings().peers.queue_messages as usize);
+    router.metrics.peers.update_gauges(&peers, router.engine().settings().peers.queue_messages as usize);
     for service in router.engine().routes().domains(DomainKind::Service) {
         let counts: Vec<_> =
             router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();

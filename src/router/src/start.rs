@@ -15,7 +15,7 @@ impl Router {
         router.spawn(forward::run(router.clone(), router.lanes.clone()));
         router.spawn(crate::sweep::run(router.clone()));
         router.spawn(crate::retention::run(router.clone()));
-        router.spawn(crate::leftovers::run(router.clone()));
+        router.spawn(crate::empty_entities::run(router.clone()));
         router.spawn(crate::removals::run(router.clone()));
         router
     }

@@ -20,8 +20,8 @@ pub async fn run(router: Arc<Router>) {
         for leader in router.led_shards() {
             sessions += leader.state.read(|state| state.len());
             if is_full_scan {
-                detached += leader.state.read(|state| state.all().filter(|it| it.detached().is_some()).count());
-                hibernating += leader.delivery.hibernating();
+                detached += leader.state.read(|state| state.all_records().filter(|it| it.detached().is_some()).count());
+                hibernating += leader.delivery.hibernating_count();
             }
             leader.failover.sweep(now, is_full_scan);
             leader.sweep_departed();

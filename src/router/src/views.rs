@@ -44,13 +44,13 @@ impl Router {
             };
             leader.state.read(|state| match account {
                 Some(account) => state.records(account).for_each(view),
-                None => state.all().for_each(view),
+                None => state.all_records().for_each(view),
             });
         }
     }
 
     /// Whether this router leads an address's shard.
-    pub fn leads(&self, address: &BareJid) -> bool {
+    pub fn leads_shard_of(&self, address: &BareJid) -> bool {
         self.shards() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shards())).is_some()
     }
 

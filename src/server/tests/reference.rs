@@ -58,7 +58,7 @@ fn metric_rows(roles: Roles) -> BTreeSet<String> {
     let (_entered, sources, mut text) = (runtime.enter(), MetricSources::default(), String::new());
     sources.router.set_durable("crash", true);
     sources.router.set_service_counts("any", 0, 0);
-    sources.router.module_event("any", "any", 0);
+    sources.router.count_module_event("any", "any", 0);
     vesta_plugins::metrics::add_samples("any");
     drop(vesta_bridges::Status::new("any", "irc", "any"));
     let registry = sources.registry(roles, Path::new("/"));

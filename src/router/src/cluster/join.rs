@@ -195,8 +195,8 @@ async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<Member, JoinErr
     let mut last_reason = String::new();
     let started = clock::instant();
     loop {
-        let is_late = clock::instant() - started > SLOW_JOIN_THRESHOLD;
-        let reason = match try_bootstrap_or_join(router, disk, is_late).await? {
+        let is_overdue = clock::instant() - started > SLOW_JOIN_THRESHOLD;
+        let reason = match try_bootstrap_or_join(router, disk, is_overdue).await? {
             AdmissionOutcome::Admitted(member) => return Ok(member),
             AdmissionOutcome::RetryLater(reason) => reason,
         };
@@ -208,7 +208,7 @@ async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<Member, JoinErr
     }
 }
 
-async fn try_bootstrap_or_join(router: &Router, disk: u64, is_late: bool) -> Result<AdmissionOutcome, JoinError> {
+async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> Result<AdmissionOutcome, JoinError> {
     let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
     let reachable: Vec<_> = identities.into_iter().flatten().collect();
@@ -229,7 +229,7 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_late: bool) -> Res
         return Ok(AdmissionOutcome::Admitted((marker.cluster, BOOTSTRAP_NODE)));
     }
     match request_admission_from_all(router, &addresses, disk, &marker.token, None).await {
-        Ok(AdmissionOutcome::RetryLater(_)) if !is_bootstrapped && is_late => {
+        Ok(AdmissionOutcome::RetryLater(_)) if !is_bootstrapped && is_overdue => {
             let reason = "the database belongs to a cluster whose routers do not answer. If all their disks are lost, set \
                           cluster.auto_recover = true (in the Helm chart: routers.autoRecover)";
             Ok(AdmissionOutcome::RetryLater(reason.into()))
@@ -372,23 +372,23 @@ impl Router {
     /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
         let Some((cluster, _)) = self.member() else { return Admission::Redirect(None) };
-        if let Some((_, node)) = request.member.filter(|(theirs, _)| *theirs == cluster)
+        if let Some((_, node)) = request.member.filter(|(their_cluster, _)| *their_cluster == cluster)
             && self.router(node).is_none_or(|known| *known.name == request.name)
         {
             self.announcements.record(node, &request.address);
         }
         let Some(meta) = self.meta() else { return Admission::Redirect(None) };
-        if let Some((theirs, node)) = request.member {
-            if theirs != cluster {
-                let reason = format!("its data directory belongs to cluster {:016x}, not {:016x}", theirs.0, cluster.0);
+        if let Some((their_cluster, node)) = request.member {
+            if their_cluster != cluster {
+                let reason = format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
                 return Admission::Refused(reason);
             }
             if meta.read(|machine| machine.0.was_removed(node)) {
                 return Admission::Removed;
             }
             // An existing member presents no token. Its disk id identifies it.
-            let is_its_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
-            if !meta.read(|machine| machine.0.entries().any(is_its_disk)) {
+            let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
+            if !meta.read(|machine| machine.0.entries().any(has_matching_disk)) {
                 return match meta.is_leader_now() {
                     true => Admission::Refused(format!("node {node} is registered with a different data directory")),
                     // The leader may have newer state.

@@ -22,16 +22,16 @@ pub async fn run(router: Arc<Router>) {
         return;
     }
     let mut changes = router.leaders_changed();
-    let mut known = None;
+    let mut last_announced = None;
     loop {
         changes.borrow_and_update();
         let (own, others) = (own_leaders(&router), router.other_routers());
-        if known.as_ref() != Some(&(own.clone(), others.clone())) {
-            known = exchange_leaders(&router, &own, &others).await.then_some((own, others));
+        if last_announced.as_ref() != Some(&(own.clone(), others.clone())) {
+            last_announced = exchange_leaders(&router, &own, &others).await.then_some((own, others));
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(RETRY_DELAY), if known.is_none() || has_unknown_leader(&router) => known = None,
+            () = tokio::time::sleep(RETRY_DELAY), if last_announced.is_none() || has_unknown_leader(&router) => last_announced = None,
         }
         tokio::time::sleep(BATCH_DELAY).await;
     }

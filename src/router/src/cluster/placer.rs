@@ -102,7 +102,7 @@ struct Placer {
     meta: Group<MetaMachine>,
     started_at: Instant,
     tasks: JoinSet<TaskKey>,
-    busy: HashSet<TaskKey>,
+    running_tasks: HashSet<TaskKey>,
     /// Each shard's leader, and when the placer first saw it.
     leaders: HashMap<ShardId, (Option<NodeId>, Instant)>,
     /// Since when each leaderless shard has had no known leader.
@@ -125,7 +125,7 @@ impl Placer {
             meta,
             started_at: clock::instant(),
             tasks: JoinSet::new(),
-            busy: HashSet::new(),
+            running_tasks: HashSet::new(),
             leaders: HashMap::new(),
             leaderless_since: HashMap::new(),
             removed_at: HashMap::new(),
@@ -146,9 +146,9 @@ impl Placer {
             tokio::select! {
                 changed = applied.changed() => if changed.is_err() { return },
                 Some(done) = self.tasks.join_next() => match done {
-                    Ok(key) => drop(self.busy.remove(&key)),
+                    Ok(key) => drop(self.running_tasks.remove(&key)),
                     // A task that panicked does not return its key.
-                    Err(_) => self.busy.clear(),
+                    Err(_) => self.running_tasks.clear(),
                 },
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
             }
@@ -172,7 +172,7 @@ impl Placer {
     }
 
     fn spawn_task(&mut self, key: TaskKey, task: impl Future<Output = Result<(), String>> + Send + 'static) {
-        self.busy.insert(key);
+        self.running_tasks.insert(key);
         self.tasks.spawn(async move {
             if let Err(reason) = task.await {
                 tracing::debug!(?key, reason, "shard placement step failed; retrying");
@@ -193,14 +193,14 @@ impl Placer {
                 *self.removed_at.entry(*node).or_insert(now) + REMOVAL_GRACE > now && self.is_responsive(*node)
             })
             .collect();
-        let situation = planner_input(&self.router, state, |node| !self.is_responsive(node));
-        let voters = plan::meta_voters(&situation.members, membership.voters.last().map_or(&[], Vec::as_slice));
+        let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
+        let voters = plan::meta_voters(&view.members, membership.voters.last().map_or(&[], Vec::as_slice));
         let mut members: Vec<_> = state.routers().cloned().collect();
         members.extend(membership.members.iter().filter(|member| in_removal_grace.contains(&member.node)).cloned());
         let is_done = membership.voters == [voters.clone()]
             && members.len() == present.len()
             && members.iter().all(|member| present.contains(&member.node));
-        if is_done || self.busy.contains(&TaskKey::Members) {
+        if is_done || self.running_tasks.contains(&TaskKey::Members) {
             return;
         }
         let (voters, learners): (Vec<_>, Vec<_>) = members.into_iter().partition(|it| voters.contains(&it.node));
@@ -211,14 +211,14 @@ impl Placer {
     }
 
     async fn execute_plan(&mut self, state: &MetaState) -> Result<(), String> {
-        let situation = planner_input(&self.router, state, |node| !self.is_responsive(node));
-        let moving = situation.shards.iter().filter(|placed| !placed.next.is_empty()).count();
+        let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
+        let moving = view.shards.iter().filter(|replicas| !replicas.next.is_empty()).count();
         self.router.metrics.moving_shards.set(moving as i64);
         for (shard, placement) in state.placements().filter(|(_, placement)| !placement.next.is_empty()) {
             self.continue_move(state, shard, &placement.next);
         }
-        self.record_leaders(&situation);
-        for step in plan::plan(&situation) {
+        self.record_leaders(&view);
+        for step in plan::plan(&view) {
             match step {
                 step if !self.is_past_cooldown(step.shard()) => {}
                 Step::Move { shard, to } => {
@@ -229,20 +229,20 @@ impl Placer {
             }
         }
         for node in state.entries().map(|entry| entry.info.node) {
-            let votes = self.meta.membership().voters.iter().any(|voters| voters.contains(&node));
-            if !state.is_staying(node) && !state.holds_replica(node) && !votes && node != self.meta.node() {
+            let is_meta_voter = self.meta.membership().voters.iter().any(|voters| voters.contains(&node));
+            if !state.is_staying(node) && !state.holds_replica(node) && !is_meta_voter && node != self.meta.node() {
                 tracing::info!(%node, name = state.router(node).map(|router| &*router.name), "removing a router from the cluster");
                 self.propose(&MetaCommand::Remove(node)).await?;
             }
         }
-        self.recover_leaderless_shards(state, &situation).await
+        self.recover_leaderless_shards(state, &view).await
     }
 
-    fn record_leaders(&mut self, situation: &ClusterView) {
-        for (shard, placed) in (0..).map(ShardId).zip(&situation.shards) {
-            let known = self.leaders.entry(shard).or_insert((placed.leader, self.started_at));
-            if known.0 != placed.leader {
-                *known = (placed.leader, clock::instant());
+    fn record_leaders(&mut self, view: &ClusterView) {
+        for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
+            let known = self.leaders.entry(shard).or_insert((replicas.leader, self.started_at));
+            if known.0 != replicas.leader {
+                *known = (replicas.leader, clock::instant());
             }
         }
     }
@@ -257,7 +257,7 @@ impl Placer {
 
     /// Changes a shard's voters to `next`, then records the completed move.
     fn continue_move(&mut self, state: &MetaState, shard: ShardId, next: &[NodeId]) {
-        if self.busy.contains(&TaskKey::Shard(shard)) {
+        if self.running_tasks.contains(&TaskKey::Shard(shard)) {
             return;
         }
         let change = ShardChange { shard, voters: router_infos(state, next), leader: None };
@@ -273,7 +273,7 @@ impl Placer {
     }
 
     fn hand_over(&mut self, state: &MetaState, shard: ShardId, to: NodeId) {
-        if self.busy.contains(&TaskKey::Shard(shard)) {
+        if self.running_tasks.contains(&TaskKey::Shard(shard)) {
             return;
         }
         let Some(placement) = state.placement(shard) else { return };
@@ -292,13 +292,13 @@ impl Placer {
 
     /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then adds the other
     /// replicas.
-    async fn recover_leaderless_shards(&mut self, state: &MetaState, situation: &ClusterView) -> Result<(), String> {
+    async fn recover_leaderless_shards(&mut self, state: &MetaState, view: &ClusterView) -> Result<(), String> {
         let now = clock::instant();
         let mut overdue = Vec::new();
-        for (shard, placed) in (0..).map(ShardId).zip(&situation.shards) {
-            let answering = placed.voters.iter().filter(|node| self.is_responsive(**node)).count();
-            let has_leader = placed.leader.is_some_and(|leader| self.is_responsive(leader));
-            if has_leader && 2 * answering > placed.voters.len() {
+        for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
+            let responsive_voters = replicas.voters.iter().filter(|node| self.is_responsive(**node)).count();
+            let has_leader = replicas.leader.is_some_and(|leader| self.is_responsive(leader));
+            if has_leader && 2 * responsive_voters > replicas.voters.len() {
                 self.leaderless_since.remove(&shard);
             } else if *self.leaderless_since.entry(shard).or_insert(now) + self.router.config.quorum_recovery_after
                 < now
@@ -314,23 +314,23 @@ impl Placer {
             generations.push(self.router.store.next_generation().await.map_err(|error| error.to_string())?);
         }
         // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have returned in the meantime.
-        let led = leaders::shards_with_leader(
+        let led_shards = leaders::shards_with_leader(
             &self.router,
-            &router_infos(state, &situation.members.iter().map(|it| it.node).collect::<Vec<_>>()),
+            &router_infos(state, &view.members.iter().map(|it| it.node).collect::<Vec<_>>()),
         )
         .await;
-        for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led.contains(shard)) {
+        for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard)) {
             let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
             // Prefer one of the shard's voters, which has its surviving state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
-            let candidates = situation.members.iter().filter(|it| !it.lost && (!it.leaving || is_voter(it.node)));
-            let Some(on) = candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
+            let candidates = view.members.iter().filter(|it| !it.lost && (!it.leaving || is_voter(it.node)));
+            let Some(target_node) = candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
             else {
                 return Ok(());
             };
-            tracing::error!(%shard, %on, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
+            tracing::error!(%shard, %target_node, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
             self.router.metrics.count_quorum_recovery();
-            self.propose(&MetaCommand::Recover { shard, generation, on }).await?;
+            self.propose(&MetaCommand::Recover { shard, generation, on: target_node }).await?;
             self.leaderless_since.remove(&shard);
         }
         Ok(())
@@ -350,12 +350,12 @@ pub fn planner_input(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId
         leaving: !state.is_staying(entry.info.node),
         lost: is_lost(entry.info.node),
     };
-    let placed = |(shard, placement): (ShardId, &crate::meta::state::Placement)| ShardReplicas {
+    let replicas = |(shard, placement): (ShardId, &crate::meta::state::Placement)| ShardReplicas {
         voters: placement.voters.clone(),
         next: placement.next.clone(),
         leader: router.leader(shard).node,
     };
-    ClusterView { members: state.entries().map(member).collect(), shards: state.placements().map(placed).collect() }
+    ClusterView { members: state.entries().map(member).collect(), shards: state.placements().map(replicas).collect() }
 }
 
 /// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other routers that hold a replica.

@@ -46,15 +46,15 @@ impl Router {
             return Some("waiting for the cluster to be bootstrapped".into());
         }
         let own = self.node();
-        let voting: Vec<ShardId> = meta.read(|machine| {
+        let voter_shards: Vec<ShardId> = meta.read(|machine| {
             machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
         });
-        match voting.iter().filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up())).count() {
+        match voter_shards.iter().filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up())).count() {
             0 => {
                 self.readiness.has_caught_up.store(true, Ordering::Relaxed);
                 None
             }
-            behind => Some(format!("{behind} of {} replicas are catching up", voting.len())),
+            lagging_count => Some(format!("{lagging_count} of {} replicas are catching up", voter_shards.len())),
         }
     }
 }

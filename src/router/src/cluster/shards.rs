@@ -45,12 +45,12 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         if router.shards() > 0 {
             router.set_bootstrapped();
         }
-        let own = router.node();
+        let own_node = router.node();
         let (wanted, present, is_removed) = meta.read(|machine| {
             (
-                placements_on(&machine.0, own),
+                placements_on(&machine.0, own_node),
                 machine.0.routers().cloned().collect::<Vec<_>>(),
-                machine.0.was_removed(own),
+                machine.0.was_removed(own_node),
             )
         });
         if is_removed {
@@ -59,18 +59,18 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         let closing = open.extract_if(.., |shard, open| wanted.get(shard).is_none_or(|it| it.group != open.group));
         let mut surviving = BTreeMap::new();
         for (shard, placement) in closing.collect::<Vec<_>>() {
-            tracing::info!(%shard, node = %own, "closed a shard replica");
+            tracing::info!(%shard, node = %own_node, "closed a shard replica");
             let replica = router.group(shard);
             router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
-            if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own])) {
+            if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own_node])) {
                 surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
         for (shard, placement) in wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
-            let surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own, &placement));
+            let surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own_node, &placement));
             if !open_shard(&router, &host, shard, &placement, surviving).await {
                 return;
             }
@@ -97,15 +97,15 @@ pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
 }
 
 fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
-    let held = state.placements().filter(|(_, placement)| placement.holders().any(|holder| holder == node));
-    held.map(|(shard, placement)| (shard, placement.clone())).collect()
+    let assigned = state.placements().filter(|(_, placement)| placement.holders().any(|holder| holder == node));
+    assigned.map(|(shard, placement)| (shard, placement.clone())).collect()
 }
 
 /// Reads from disk the state that this router still has of a shard that it must recover. This is needed if an earlier process exited during
 /// quorum recovery, or if recovery was started again.
-fn load_surviving_state(host: &RaftHost, own: NodeId, placement: &Placement) -> Option<ShardState> {
-    let mut newest_first = placement.earlier_groups.iter().rev().filter(|_| placement.voters == [own]);
-    newest_first.find_map(|before| quorum_recovery::state_from_disk(host, *before))
+fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement) -> Option<ShardState> {
+    let mut newest_first = placement.earlier_groups.iter().rev().filter(|_| placement.voters == [own_node]);
+    newest_first.find_map(|earlier_group| quorum_recovery::state_from_disk(host, *earlier_group))
 }
 
 /// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
@@ -131,9 +131,9 @@ async fn open_shard(
     router.register_replica(shard, group.clone());
     router.spawn(track_leadership(router.clone(), shard, placement.generation, group.clone(), surviving));
     // A group starts with one voter. This has no effect on an initialized group.
-    if let ([only], Some(own)) = (&placement.voters[..], router.router(router.node()))
-        && *only == own.node
-        && let Err(error) = group.initialize(&[own]).await
+    if let ([only], Some(own_node)) = (&placement.voters[..], router.router(router.node()))
+        && *only == own_node.node
+        && let Err(error) = group.initialize(&[own_node]).await
     {
         tracing::error!(%shard, %error, "cannot bootstrap a shard's Raft group; check the data directory");
     }
@@ -150,12 +150,12 @@ async fn track_leadership(
 ) {
     let mut leadership = group.leadership();
     // Trace span from the election until this node acts as leader, while it applies the entries of earlier leaders.
-    let mut taking_over = Span::none();
+    let mut takeover_span = Span::none();
     loop {
         let now = *leadership.borrow_and_update();
         let is_elected = now.leader == Some(router.node()) && router.any_shard_leader(shard).is_none();
-        if is_elected && taking_over.is_none() {
-            taking_over = info_span!("take over a shard", vesta.shard = shard.0, raft.term = now.term.0);
+        if is_elected && takeover_span.is_none() {
+            takeover_span = info_span!("take over a shard", vesta.shard = shard.0, raft.term = now.term.0);
         }
         if now.leading
             && let Some(state) = &surviving
@@ -178,7 +178,7 @@ async fn track_leadership(
             }
             Some(leader) => set_active(&router, &leader, now.leading),
             None if now.leading => {
-                taking_over.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
+                takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
                 router.set_shard_leader(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
@@ -186,7 +186,7 @@ async fn track_leadership(
             None => {}
         }
         if now.leading || !is_elected {
-            taking_over = Span::none();
+            takeover_span = Span::none();
         }
         publish_leader(&router, shard, generation, now);
         if leadership.changed().await.is_err() {
@@ -246,19 +246,19 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
         error => AdministrationError::Unavailable(error.to_string()),
     };
     let group = router.group(change.shard).ok_or(AdministrationError::NoLeader)?;
-    let leading = router.active_shard_leader(change.shard).ok_or(AdministrationError::NoLeader)?;
+    let shard_leader = router.active_shard_leader(change.shard).ok_or(AdministrationError::NoLeader)?;
     let stays_leader = change.voters.iter().any(|voter| voter.node == router.node())
         && change.leader.is_none_or(|leader| leader == router.node());
     if !stays_leader {
-        leading.failover.save_all_checkpoints().await;
+        shard_leader.failover.save_all_checkpoints().await;
     }
-    group.set_members(&change.voters, &[], suspend_and_await_acks(&leading)).await.map_err(failed)?;
+    group.set_members(&change.voters, &[], suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
     let successor = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
     if let Some(successor) = successor {
         if !can_take_over(router, successor).await {
             return Err(AdministrationError::Unavailable(format!("{} is unreachable or shutting down", successor.name)));
         }
-        group.transfer_leadership(successor.node, suspend_and_await_acks(&leading)).await.map_err(failed)?;
+        group.transfer_leadership(successor.node, suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
         router.metrics.count_leadership_transfer();
     }
     Ok(Outcome::Done)
@@ -276,7 +276,7 @@ async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
 pub async fn hand_over(router: &Router) {
     router.set_stopping();
     let shards = router.led_shards();
-    let shards = futures_util::future::join_all(shards.iter().map(|leading| hand_over_shard(router.node(), leading)));
+    let shards = futures_util::future::join_all(shards.iter().map(|shard_leader| hand_over_shard(router.node(), shard_leader)));
     tokio::join!(shards, async {
         if let Some(meta) = router.meta() {
             hand_over_meta(meta).await;
@@ -285,18 +285,18 @@ pub async fn hand_over(router: &Router) {
 }
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
-pub(crate) async fn hand_over_shard(own: NodeId, leading: &Arc<ShardLeader>) {
-    leading.failover.save_all_checkpoints().await;
+pub(crate) async fn hand_over_shard(own_node: NodeId, shard_leader: &Arc<ShardLeader>) {
+    shard_leader.failover.save_all_checkpoints().await;
     let mut successors: Vec<_> =
-        leading.state.group.status().voters.into_iter().filter(|voter| *voter != own).collect();
-    successors.sort_by_key(|successor| leading.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
+        shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
+    successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
-        let span = info_span!("hand over a shard", vesta.shard = leading.shard.0, vesta.successor = successor.0);
-        match leading.state.group.transfer_leadership(successor, suspend_and_await_acks(leading)).instrument(span).await
+        let span = info_span!("hand over a shard", vesta.shard = shard_leader.shard.0, vesta.successor = successor.0);
+        match shard_leader.state.group.transfer_leadership(successor, suspend_and_await_acks(shard_leader)).instrument(span).await
         {
-            Ok(()) | Err(ChangeError::NotLeader(_)) => return leading.wait_until_forwarded().await,
+            Ok(()) | Err(ChangeError::NotLeader(_)) => return shard_leader.wait_until_forwarded().await,
             Err(error) => {
-                tracing::warn!(shard = %leading.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
+                tracing::warn!(shard = %shard_leader.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
             }
         }
     }
@@ -304,13 +304,13 @@ pub(crate) async fn hand_over_shard(own: NodeId, leading: &Arc<ShardLeader>) {
 
 /// Suspends the leader, and waits until connection managers have acked all of its deliveries. Managers refuse these deliveries once they
 /// know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
-async fn suspend_and_await_acks(leading: &Arc<ShardLeader>) {
-    leading.set_transferring();
-    set_active(&leading.router, leading, false);
-    let links = leading.router.managers.links();
-    let taken = futures_util::future::join_all(links.iter().map(|link| link.wait_for_receipts()));
-    if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, taken).await.is_err() {
-        tracing::warn!(shard = %leading.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
+async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
+    shard_leader.set_transferring();
+    set_active(&shard_leader.router, shard_leader, false);
+    let links = shard_leader.router.managers.links();
+    let receipts = futures_util::future::join_all(links.iter().map(|link| link.wait_for_receipts()));
+    if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, receipts).await.is_err() {
+        tracing::warn!(shard = %shard_leader.shard, "a connection manager has not confirmed all deliveries; transferring the shard's leadership anyway");
     }
 }
 
@@ -324,8 +324,8 @@ async fn hand_over_meta(meta: &Group<MetaMachine>) {
 }
 
 fn publish_leader(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
-    let own = router.node();
-    let node = leadership.leader.filter(|node| *node != own || leadership.leading);
+    let own_node = router.node();
+    let node = leadership.leader.filter(|node| *node != own_node || leadership.leading);
     // Term 0 has no leader.
     if leadership.term > Term(0) {
         router.set_leader(Leader { shard, term: term_of(generation, leadership.term.0), node });

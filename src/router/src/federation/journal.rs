@@ -27,7 +27,7 @@ const PAGE_SIZE: u32 = 256;
 
 /// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
 pub(super) struct CompletedWrite {
-    pub(super) arrived: RoutedStanza,
+    pub(super) routed: RoutedStanza,
     pub(super) id: u128,
     pub(super) position: Option<u64>,
     pub(super) outcome: Result<(), StoreError>,
@@ -39,7 +39,7 @@ pub(super) struct Journal {
     owner: BareJid,
     is_loaded: bool,
     is_created: bool,
-    last: StoredId,
+    last_id: StoredId,
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<StoredId>,
     /// Receives completed writes. The channel is unbounded, because the store's own queue limits the number of writes in flight.
@@ -76,7 +76,7 @@ impl Journal {
         queue: BareJid,
         completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
-        let (owner, (is_loaded, is_created, last, unread_after, pending_writes, message_count)) =
+        let (owner, (is_loaded, is_created, last_id, unread_after, pending_writes, message_count)) =
             (placeholder_account(queue.as_str()), Default::default());
         Self {
             leader,
@@ -84,7 +84,7 @@ impl Journal {
             owner,
             is_loaded,
             is_created,
-            last,
+            last_id,
             unread_after,
             completions,
             pending_writes,
@@ -116,7 +116,7 @@ impl Journal {
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;
             }
-            (self.is_loaded, self.last, self.message_count) = (true, state.last, state.waiting);
+            (self.is_loaded, self.last_id, self.message_count) = (true, state.last, state.waiting);
             self.unread_after = (state.waiting > 0).then_some(StoredId(0));
         }
         Ok(())
@@ -161,18 +161,18 @@ impl Journal {
     }
 
     /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.
-    pub(super) fn append(&mut self, arrived: RoutedStanza, id: u128, window: &mut Window) {
+    pub(super) fn append(&mut self, routed: RoutedStanza, id: u128, window: &mut Window) {
         let (mut changes, mut position) = (Vec::new(), None);
         if !self.contains(id) {
-            let (before, now) = (self.last, clock::now());
-            (self.last, self.message_count) = (StoredId::next(before, now), self.message_count + 1);
+            let (before, now) = (self.last_id, clock::now());
+            (self.last_id, self.message_count) = (StoredId::next(before, now), self.message_count + 1);
             self.set_stored(id, true);
-            self.usage.add(&arrived.stanza);
+            self.usage.add(&routed.stanza);
             let mut content = format!("{id:032x}").into_bytes();
-            arrived.stanza.write_standalone(&mut content);
+            routed.stanza.write_standalone(&mut content);
             let (peer, ingress, stanza) = (self.queue.clone().into(), Some(DedupHash(id)), content.into());
             changes.push(Change::Log(MessageEntry {
-                id: self.last,
+                id: self.last_id,
                 peer,
                 ingress,
                 origin: None,
@@ -180,9 +180,9 @@ impl Journal {
                 waiting: true,
                 stanza,
             }));
-            position = Some(self.last.0);
-            if self.unread_after.is_none() && window.has_room() {
-                let queued = QueuedStanza { id: Some(id), position: self.last.0, stanza: arrived.stanza.clone() };
+            position = Some(self.last_id.0);
+            if self.unread_after.is_none() && window.has_capacity() {
+                let queued = QueuedStanza { id: Some(id), position: self.last_id.0, stanza: routed.stanza.clone() };
                 window.push(Item { queued, queued_at: now, state: State::Writing });
             } else {
                 self.unread_after.get_or_insert(before);
@@ -191,17 +191,17 @@ impl Journal {
         self.pending_writes += 1;
         let completions = self.completions.clone();
         // If the task has ended, dropping the ack guard makes the sender retransmit.
-        let done = move |outcome| drop(completions.send(Box::new(CompletedWrite { arrived, id, position, outcome })));
+        let done = move |outcome| drop(completions.send(Box::new(CompletedWrite { routed, id, position, outcome })));
         self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
     }
 
     /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
     pub(super) async fn fill(&mut self, window: &mut Window) -> Result<bool, StoreError> {
         self.load().await?;
-        let Some(after) = self.unread_after.filter(|_| window.has_room()) else { return Ok(false) };
+        let Some(after) = self.unread_after.filter(|_| window.has_capacity()) else { return Ok(false) };
         let page = self.read_page(after).await?;
         for entry in &page {
-            if !window.has_room() {
+            if !window.has_capacity() {
                 return Ok(true);
             }
             self.unread_after = Some(entry.id);
@@ -213,7 +213,7 @@ impl Journal {
             let queued = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
             window.push(Item { queued, queued_at: entry.id.arrival_time(), state: State::Ready });
         }
-        if self.unread_after == Some(self.last) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
+        if self.unread_after == Some(self.last_id) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
             self.unread_after = None;
         }
         Ok(!page.is_empty())

@@ -19,9 +19,9 @@ pub(super) async fn stream_key(router: &RouterCore, queue: &BareJid, stream_id: 
             .map(|secret| hex(&Hash::Sha1.of(&[stream_id.as_bytes(), secret.expose()].concat())))
             .unwrap_or_default());
     };
-    let mut fresh = [0; 32];
-    aws_lc_rs::rand::fill(&mut fresh).expect("the process has a source of randomness");
-    let secret = router.store.deployment_secret("dialback", fresh).await?;
+    let mut new_secret = [0; 32];
+    aws_lc_rs::rand::fill(&mut new_secret).expect("the process has a source of randomness");
+    let secret = router.store.deployment_secret("dialback", new_secret).await?;
     Ok(dialback_key(secret.expose(), queue.domain(), local, stream_id))
 }
 

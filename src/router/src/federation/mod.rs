@@ -38,7 +38,7 @@ use vesta_xmpp::{BareJid, Envelope};
 
 use self::task::Event;
 use crate::routing::managers::ManagerHandle;
-use crate::routing::{RoutedStanza, RouterCore, overloaded};
+use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};
 
 /// A batch of stanzas received from a peer, each with its ingress id.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
@@ -102,9 +102,9 @@ pub trait Leadership: Send + Sync {
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Waits until none of an earlier leader's writes can still reach the database.
-    fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza);
+    fn retry_later(self: Arc<Self>, queue: &BareJid, routed: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
-    fn forward_to_next_leader(&self, arrived: RoutedStanza);
+    fn forward_to_next_leader(&self, routed: RoutedStanza);
 }
 
 /// The outbound peer queues that a shard's leader runs during one term.
@@ -142,11 +142,11 @@ impl Peers {
     /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an administrator opens, or that
     /// are recovered from an earlier leader count against no sender or domain.
     fn try_take_permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
-        let is_shared = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
-        let sender = if let Event::Stanza(arrived) = event { arrived.stanza.from.as_ref() } else { None };
-        let sender = sender.filter(|_| is_shared).map(|sender| sender.bare_str().to_owned());
+        let counts_against_quota = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
+        let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
+        let sender = sender.filter(|_| counts_against_quota).map(|sender| sender.bare_str().to_owned());
         let last_labels = queue.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
-        let parent = is_shared.then(|| queue.domain()[last_labels..].to_owned());
+        let parent = counts_against_quota.then(|| queue.domain()[last_labels..].to_owned());
         Some([self.by_sender.try_take(sender, 1)?, self.by_domain.try_take(parent, 1)?])
     }
 }
@@ -176,10 +176,10 @@ impl dyn Leadership {
     /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other event.
     fn reject_event(&self, event: Event) {
         match event {
-            Event::Stanza(arrived) if self.peers().ended.is_cancelled() => self.forward_to_next_leader(arrived),
-            Event::Stanza(arrived) => {
+            Event::Stanza(routed) if self.peers().ended.is_cancelled() => self.forward_to_next_leader(routed),
+            Event::Stanza(routed) => {
                 crate::metrics::queues::PEER.record_overflow();
-                self.peers().router.fail(arrived, &overloaded());
+                self.peers().router.fail(routed, &account_overloaded_error());
             }
             Event::Poll(caller, _) => caller.redirect(self.peers()),
             Event::Failed { .. } | Event::Submitted(_) | Event::Dial | Event::Wake => {}
@@ -192,12 +192,12 @@ impl dyn Leadership {
         }
     }
 
-    pub fn send(self: &Arc<Self>, queue: &BareJid, arrived: RoutedStanza) {
+    pub fn send(self: &Arc<Self>, queue: &BareJid, routed: RoutedStanza) {
         // An older router would discard the queue if it became the leader.
         if self.peers().router.feature_level() < PEERS_VERSION {
-            return self.peers().router.fail(arrived, &Condition::RemoteServerNotFound.into());
+            return self.peers().router.fail(routed, &Condition::RemoteServerNotFound.into());
         }
-        self.dispatch(queue, Event::Stanza(arrived));
+        self.dispatch(queue, Event::Stanza(routed));
     }
 
     /// Serves a connection manager's call. Returns a peer's stanzas, which the leader must route before it replies.

@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
 use super::Leadership;
 use super::journal::{CompletedWrite, Journal};
-use super::usage::Amount;
+use super::usage::QueueSize;
 use super::window::{Item, State, Window};
 use super::{Caller, PeerStatus};
 use crate::clock;
@@ -81,7 +81,7 @@ struct QueueTask {
     lost_at: Instant,
     retry_at: Instant,
     /// Messages that were queued before this time are bounced, because the peer does not exist.
-    refused_until: u64,
+    bounce_queued_before: u64,
     active_at: Instant,
     ticked_at: Instant,
     incoming: Option<Arc<str>>,
@@ -106,7 +106,7 @@ pub(super) async fn run(
         wants_dial: false,
         failures: 0,
         retry_at: now,
-        refused_until: 0,
+        bounce_queued_before: 0,
         active_at: now,
         ticked_at: now,
         incoming: None,
@@ -114,16 +114,16 @@ pub(super) async fn run(
     };
     while !leader.peers().ended.is_cancelled() {
         let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.dialing.is_none();
-        let (mut arrived, mut written) = (Vec::new(), Vec::new());
+        let (mut new_events, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
             () = leader.peers().ended.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
-            _ = events.recv_many(&mut arrived, 1024) => {}
+            _ = events.recv_many(&mut new_events, 1024) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK }) => {}
         }
         task.handle_completed_writes(written);
-        for event in arrived {
+        for event in new_events {
             task.handle(*event).await;
         }
         Box::pin(task.advance()).await;
@@ -183,7 +183,7 @@ impl QueueTask {
             self.retry_at = self.retry_at.min(self.lost_at + RETRY_MAX_WITH_TRAFFIC);
         }
         match event {
-            Event::Stanza(arrived) => self.enqueue(arrived).await,
+            Event::Stanza(routed) => self.enqueue(routed).await,
             Event::Poll(caller, poll) => self.poll(caller, poll),
             Event::Failed { steps, is_permanent } if self.streams.is_empty() => {
                 self.handle_dial_failure(steps, is_permanent)
@@ -194,27 +194,27 @@ impl QueueTask {
         }
     }
 
-    async fn enqueue(&mut self, arrived: RoutedStanza) {
+    async fn enqueue(&mut self, routed: RoutedStanza) {
         let (is_stored, dedup_key) =
-            (self.is_stored(&arrived.stanza), arrived.ingress.map(|it| self.leader.dedup_key_of(it).0));
+            (self.is_stored(&routed.stanza), routed.ingress.map(|it| self.leader.dedup_key_of(it).0));
         if self.is_absent_component() {
-            return self.refuse(arrived, &component_absent_error());
+            return self.refuse(routed, &component_absent_error());
         }
         if is_stored && let Err(error) = Box::pin(self.journal.prepare()).await {
-            return self.handle_store_error(arrived, error);
+            return self.handle_store_error(routed, error);
         }
         if !if is_stored {
-            self.has_room_to_store(&arrived.stanza)
+            self.has_room_to_store(&routed.stanza)
         } else {
-            self.window.admits_unstored(&arrived.stanza)
+            self.window.admits_unstored(&routed.stanza)
         } {
             crate::metrics::queues::PEER.record_overflow();
             return self.refuse(
-                arrived,
+                routed,
                 &StanzaError::new(Condition::ResourceConstraint).with_text("The queue for the remote server is full."),
             );
         }
-        let RoutedStanza { stanza, .. } = &arrived;
+        let RoutedStanza { stanza, .. } = &routed;
         // A retransmitted frame may produce different stanzas than the original, so the id includes the recipient.
         let id = |dedup_key: u128| {
             digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()])
@@ -222,56 +222,56 @@ impl QueueTask {
         if !is_stored {
             let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random, id));
             self.window.push(Item {
-                queued: QueuedStanza { id, position: 0, stanza: arrived.stanza },
+                queued: QueuedStanza { id, position: 0, stanza: routed.stanza },
                 queued_at: clock::now(),
                 state: State::Ready,
             });
-            return arrived.guard.done();
+            return routed.guard.done();
         }
         let id = dedup_key.map_or_else(random, id);
-        self.journal.append(arrived, id, &mut self.window);
+        self.journal.append(routed, id, &mut self.window);
     }
 
     fn has_room_to_store(&self, stanza: &Envelope) -> bool {
         let engine = self.leader.peers().router.engine();
-        let limit = Amount { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
+        let limit = QueueSize { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
         self.journal.message_count < limit.stanzas && self.journal.usage.admits(stanza, limit)
     }
 
-    fn refuse(&self, arrived: RoutedStanza, error: &StanzaError) {
+    fn refuse(&self, routed: RoutedStanza, error: &StanzaError) {
         self.leader.peers().router.metrics.peers.count("bounced", 1);
-        self.leader.peers().router.fail(arrived, error);
+        self.leader.peers().router.fail(routed, error);
     }
 
-    fn handle_store_error(&self, arrived: RoutedStanza, error: StoreError) {
+    fn handle_store_error(&self, routed: RoutedStanza, error: StoreError) {
         match error {
             // Dropping the ack guard makes the lane retransmit the stanza to the next leader.
-            StoreError::Fenced if arrived.guard.will_be_retransmitted() => {}
-            StoreError::Fenced => self.leader.clone().retry_later(&self.queue, arrived),
-            error => self.refuse(arrived, &error.into()),
+            StoreError::Fenced if routed.guard.will_be_retransmitted() => {}
+            StoreError::Fenced => self.leader.clone().retry_later(&self.queue, routed),
+            error => self.refuse(routed, &error.into()),
         }
     }
 
     fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
         let mut durable = None;
-        for CompletedWrite { arrived, id, position, outcome } in writes.into_iter().map(|it| *it) {
+        for CompletedWrite { routed, id, position, outcome } in writes.into_iter().map(|it| *it) {
             self.journal.pending_writes -= 1;
             match (outcome, position) {
                 (Ok(()), None) if !self.journal.contains(id) => {
-                    self.refuse(arrived, &Condition::ResourceConstraint.into())
+                    self.refuse(routed, &Condition::ResourceConstraint.into())
                 }
                 (Ok(()), _) => {
                     durable = position.or(durable);
-                    arrived.guard.done();
+                    routed.guard.done();
                 }
                 (Err(error), _) => {
                     if let Some(position) = position {
                         self.journal.set_stored(id, false);
                         self.journal.message_count = self.journal.message_count.saturating_sub(1);
-                        self.journal.usage.remove(&arrived.stanza);
+                        self.journal.usage.remove(&routed.stanza);
                         self.window.remove(|item| item.queued.position == position);
                     }
-                    self.handle_store_error(arrived, error);
+                    self.handle_store_error(routed, error);
                 }
             }
         }
@@ -282,26 +282,26 @@ impl QueueTask {
         self.drop_lost_streams();
         if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream) {
             let stream = &mut self.streams[at];
-            let (is_current, is_in_step) = (stream.lease == poll.lease, stream.batch == poll.received);
+            let (is_current, has_received_all_batches) = (stream.lease == poll.lease, stream.batch == poll.received);
             if is_current && poll.acknowledged > stream.acknowledged {
                 (stream.acknowledged, self.failures) = (poll.acknowledged, 0);
                 let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
                 let sent = self.remove(is_done);
                 self.leader.peers().router.metrics.peers.count("sent", sent.len());
             }
-            if is_current && is_in_step && !poll.is_closed {
+            if is_current && has_received_all_batches && !poll.is_closed {
                 let stream = &mut self.streams[at];
                 (stream.polled_at, stream.manager, stream.pending_poll) =
                     (clock::instant(), caller.manager.clone(), Some(caller));
                 return;
             }
             // The stream has ended, or a reply was lost. In the second case its stanzas are retransmitted under a new lease.
-            let heaviest = self.drop_stream(at);
+            let largest = self.drop_stream(at);
             // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
-            if let Some(culprit) = heaviest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
+            if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
                 let error = StanzaError::new(Condition::PolicyViolation)
                     .with_text("That server refuses a stanza of this size.");
-                self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &culprit.stanza));
+                self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &oversized.stanza));
             }
         }
         if poll.is_closed || self.streams.len() >= if self.is_component() { INSTANCES_MAX } else { 1 } {
@@ -319,17 +319,17 @@ impl QueueTask {
             polled_at,
             pending_poll: None,
         });
-        (self.steps, self.dialing, self.wants_dial, self.refused_until) = (steps, None, false, 0);
+        (self.steps, self.dialing, self.wants_dial, self.bounce_queued_before) = (steps, None, false, 0);
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
-        let heaviest = self.window.release(self.streams.remove(at).id);
+        let largest = self.window.requeue_unacked(self.streams.remove(at).id);
         self.lost_at = clock::instant();
-        if heaviest.is_some() {
+        if largest.is_some() {
             self.back_off();
         }
-        heaviest
+        largest
     }
 
     fn drop_lost_streams(&mut self) {
@@ -353,7 +353,7 @@ impl QueueTask {
         (self.steps, self.dialing, self.wants_dial) = (steps, None, false);
         self.back_off();
         if is_permanent {
-            self.refused_until = clock::now().0 + 1;
+            self.bounce_queued_before = clock::now().0 + 1;
         } else {
             self.bounce(&unreachable_error(), |item| item.queued.position == 0);
         }
@@ -407,7 +407,7 @@ impl QueueTask {
     fn expire(&mut self) {
         let (now, timeout) =
             (clock::now().0, self.leader.peers().router.engine().settings().peers.queue_timeout.as_millis() as u64);
-        let (error, refused_until) = match self.refused_until {
+        let (error, refused_until) = match self.bounce_queued_before {
             _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
             until if self.window.oldest().is_some_and(|oldest| oldest.0 < until) => {
                 (Condition::RemoteServerNotFound.into(), until)
@@ -428,7 +428,7 @@ impl QueueTask {
         if self.dialing.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
-        let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.refused_until);
+        let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
         if !is_needed
             || self.is_component()
             || !self.streams.is_empty()
@@ -441,10 +441,10 @@ impl QueueTask {
         managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_closed());
         // Charge the dial permit to any sender with queued stanzas. If none has quota left, the next tick retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
-        let mut parties = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
-        let permit = match parties.peek() {
-            Some(_) => parties.find_map(|party| self.leader.peers().router.dials.try_take(party, 1)),
-            None => self.leader.peers().router.dials.try_take(None, 1),
+        let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
+        let permit = match quota_keys.peek() {
+            Some(_) => quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dials.try_take(quota_key, 1)),
+            None => self.leader.peers().router.peer_dials.try_take(None, 1),
         };
         if let Some((manager, permit)) = managers.get((random() % managers.len().max(1) as u128) as usize).zip(permit) {
             manager.send(ToManager::Dial(self.queue.clone()));

@@ -7,12 +7,12 @@ use vesta_xmpp::{Envelope, Jid};
 
 /// A number of stanzas, and their total [size in bytes](Envelope::weight).
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Amount {
+pub(super) struct QueueSize {
     pub(super) stanzas: u64,
     pub(super) bytes: u64,
 }
 
-impl Amount {
+impl QueueSize {
     fn add(&mut self, stanza: &Envelope) {
         (self.stanzas, self.bytes) = (self.stanzas + 1, self.bytes + stanza.weight() as u64);
     }
@@ -25,9 +25,9 @@ impl Amount {
 
 #[derive(Debug, Default)]
 pub(super) struct Usage {
-    pub(super) total: Amount,
+    pub(super) total: QueueSize,
     /// Each sender's usage, by bare JID.
-    senders: BTreeMap<String, Amount>,
+    senders: BTreeMap<String, QueueSize>,
 }
 
 fn sender(stanza: &Envelope) -> &str {
@@ -36,7 +36,7 @@ fn sender(stanza: &Envelope) -> &str {
 
 impl Usage {
     /// Whether a stanza fits into `limit`. One sender may use half of the capacity that the other senders leave.
-    pub(super) fn admits(&self, stanza: &Envelope, limit: Amount) -> bool {
+    pub(super) fn admits(&self, stanza: &Envelope, limit: QueueSize) -> bool {
         let (sender_usage, half) = (self.senders.get(sender(stanza)).copied().unwrap_or_default(), |capacity: u64| {
             Budget { capacity, share: capacity.div_ceil(2) }
         });
@@ -73,10 +73,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sender_gets_half_of_the_stanzas_and_of_the_bytes_that_others_leave() {
+    fn each_sender_may_use_half_of_the_remaining_stanza_and_byte_capacity() {
         let message = |from| Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(Jid::parse(from).unwrap());
         let (messages, weight) = (["a@x/1", "b@x/1", "a@x/2"].map(message), message("a@x/1").weight() as u64);
-        for limit in [Amount { stanzas: 16, bytes: u64::MAX }, Amount { stanzas: u64::MAX, bytes: 16 * weight }] {
+        for limit in [QueueSize { stanzas: 16, bytes: u64::MAX }, QueueSize { stanzas: u64::MAX, bytes: 16 * weight }] {
             let mut usage = Usage::default();
             let mut fill =
                 |message| std::iter::from_fn(|| usage.admits(message, limit).then(|| usage.add(message))).count();

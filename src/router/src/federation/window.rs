@@ -7,12 +7,12 @@ use vesta_engine::message_store::StoredId;
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::Envelope;
 
-use super::usage::{Amount, Usage};
+use super::usage::{QueueSize, Usage};
 
 /// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
 const STORED_MAX: (usize, usize) = (4_096, 2 << 20);
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
-const UNSTORED_MAX: Amount = Amount { stanzas: 32_768, bytes: 16 << 20 };
+const UNSTORED_MAX: QueueSize = QueueSize { stanzas: 32_768, bytes: 16 << 20 };
 const BATCH_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,8 +52,8 @@ impl Window {
     }
 
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
-    pub(super) fn has_room(&self) -> bool {
-        let Amount { stanzas, bytes } = self.unstored.total;
+    pub(super) fn has_capacity(&self) -> bool {
+        let QueueSize { stanzas, bytes } = self.unstored.total;
         self.items.len() - (stanzas as usize) < STORED_MAX.0 && self.bytes - (bytes as usize) < STORED_MAX.1
     }
 
@@ -97,7 +97,7 @@ impl Window {
     }
 
     /// Marks a stream's unacknowledged stanzas as ready to be sent again. Returns the largest of them.
-    pub(super) fn release(&mut self, stream: u64) -> Option<QueuedStanza> {
+    pub(super) fn requeue_unacked(&mut self, stream: u64) -> Option<QueuedStanza> {
         let unacked = self
             .items
             .iter_mut()
@@ -162,7 +162,7 @@ mod tests {
         assert_eq!(positions(window.take(7, 1, |_| true)), [1]);
         window.mark_written(2);
         assert_eq!(positions(window.take(7, 2, |_| true)), [2, 0]);
-        window.release(7);
+        window.requeue_unacked(7);
         assert_eq!(positions(window.take(8, 1, |_| true)), [1, 2, 0]);
     }
 

@@ -173,7 +173,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         }
         ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
-                let (manager, attempt) = (handle.clone(), leader.failover.next_attempt());
+                let (manager, attempt) = (handle.clone(), leader.failover.next_resume_attempt());
                 let resume = ResumeRequest {
                     attempt,
                     manager,
@@ -222,7 +222,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             ..
         } => {
             let progress =
-                SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks };
+                SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks };
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
@@ -242,7 +242,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
         ToRouter::PeerCall { request, queue, call } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &queue) {
-                leader.peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
+                leader.handle_peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
             }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
@@ -285,23 +285,23 @@ fn handle_inbound(
         return;
     };
     let frame_to_keep = Some(&event).filter(|_| !router.config.is_single_node());
-    let arrived = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
+    let arrival = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
     let is_end = matches!(event, Inbound::Ended(_));
     if is_end {
         // The manager accepts no more stanzas for the session.
         leader.delivery.on_stream_ended(key);
     }
-    let is_unregistered_end = is_end && arrived.is_none();
+    let is_unregistered_end = is_end && arrival.is_none();
     if is_unregistered_end && leader.delivery.is_fenced(key) {
         // A resumption is in progress. If it fails, the session is detached.
         return handle_detached(router, session, epoch);
     }
     // A manager ends a session with sequence number 1 if it never learned of the session, or has dropped it for hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
-    if !matches!(arrived, Some(Arrival::Next | Arrival::Repeated)) && !is_unknown_to_manager {
+    if !matches!(arrival, Some(Arrival::Next | Arrival::Repeated)) && !is_unknown_to_manager {
         return;
     }
-    leader.process_frame(&sender, sequence, event, arrived == Some(Arrival::Repeated), Some(handle));
+    leader.process_frame(&sender, sequence, event, arrival == Some(Arrival::Repeated), Some(handle));
 }
 
 fn handle_detached(router: &Router, session: SessionId, epoch: Epoch) {
@@ -334,7 +334,7 @@ fn handle_announce(
         state.record(key).is_some_and(|record| record.session.jid == *jid && record.manager == handle.name)
     });
     if !is_known {
-        let Some(session) = leader.failover.lost_session(key, jid) else { return answer(Announced::Unknown) };
+        let Some(session) = leader.failover.lost_session_placeholder(key, jid) else { return answer(Announced::Unknown) };
         return leader.submit_or_refuse(jid, Work::LostSessionAnnounced { session, manager: handle.clone() });
     }
     if leader.failover.drop_from_manager(key, handle) {

@@ -17,7 +17,7 @@ use crate::metrics::BroadcastCopyCounter;
 use crate::router::Router;
 use crate::routing::AckGuard;
 use crate::routing::lane::Destination;
-use crate::routing::lanes::{BATCH, Lanes};
+use crate::routing::lanes::{BATCH_SIZE, Lanes};
 use crate::routing::queued::{self, Forward, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
@@ -52,14 +52,14 @@ struct Peer {
 }
 
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
-    let (sender, mut events) = mpsc::channel(4 * BATCH);
+    let (sender, mut events) = mpsc::channel(4 * BATCH_SIZE);
     let mut task = Forwarder { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
     let mut tick = tokio::time::interval(TICK);
     loop {
         tokio::select! {
             biased;
             Some(event) = events.recv() => task.handle_event(event),
-            ready = lanes.ready_shards() => task.flush_shards(ready),
+            ready = lanes.wait_for_ready_shards() => task.flush_shards(ready),
             _ = tick.tick() => task.tick(clock::instant()),
         }
         task.router.metrics.forward_queue.set(lanes.pending() as i64);
@@ -92,7 +92,7 @@ impl Forwarder {
 
     fn submit_next(&mut self, local_leader: &Arc<ShardLeader>) -> SendOutcome {
         let is_taken =
-            self.lanes.next_local(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
+            self.lanes.take_next_for_local_leader(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
         if is_taken { SendOutcome::Dispatched } else { SendOutcome::Blocked }
     }
 
@@ -166,7 +166,7 @@ impl Forwarder {
                 }
                 for shard in self.lanes.shards() {
                     self.lanes.with_lane(shard, |lane| {
-                        lane.sent_to(node).for_each(QueuedForward::mark_requeued);
+                        lane.in_flight_to(node).for_each(QueuedForward::mark_requeued);
                         lane.on_link_lost(node);
                     });
                 }
@@ -255,7 +255,7 @@ impl Forwarder {
                     if link.sender.send(hello).await.is_ok() && events.send(Event::Up(node, link.sender)).await.is_ok()
                     {
                         let mut answers = Vec::new();
-                        while link.receiver.recv_many(&mut answers, BATCH).await > 0 {
+                        while link.receiver.recv_many(&mut answers, BATCH_SIZE).await > 0 {
                             if events.send(Event::Replies(node, std::mem::take(&mut answers))).await.is_err() {
                                 return;
                             }

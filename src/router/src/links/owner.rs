@@ -11,8 +11,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
 use crate::router::Router;
-use crate::routing::answers::ForwardReplies;
-use crate::routing::overloaded;
+use crate::routing::forward_replies::ForwardReplies;
+use crate::routing::account_overloaded_error;
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 use crate::shard::leader::{SubmitError, Work};
 
@@ -28,10 +28,10 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         return;
     }
     tracing::info!(%node, ?peer, version, "router linked");
-    let answers = ForwardReplies::new(router.core.clone());
+    let replies = ForwardReplies::new(router.core.clone());
     let writer = async {
         loop {
-            for answer in answers.next().await {
+            for answer in replies.next().await {
                 if link.sender.send(answer).await.is_err() {
                     return;
                 }
@@ -42,7 +42,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     let reader = async {
         let mut frames = Vec::with_capacity(READ_BATCH);
         while receiver.recv_many(&mut frames, READ_BATCH).await > 0 {
-            frames.drain(..).for_each(|frame| handle_frame(&router, &answers, node, frame));
+            frames.drain(..).for_each(|frame| handle_frame(&router, &replies, node, frame));
         }
     };
     tokio::select! {
@@ -53,15 +53,15 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 }
 
 /// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
-fn handle_frame(router: &Arc<Router>, answers: &Arc<ForwardReplies>, node: NodeId, frame: ToOwner) {
+fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeId, frame: ToOwner) {
     let ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } = frame else { return };
-    let failed = |error: StanzaError| answers.send(FromOwner::Failed { number, error });
+    let failed = |error: StanzaError| replies.send(FromOwner::Failed { number, error });
     let to = router.engine().recipient(&stanza);
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }
-    let guard = AckGuard::of_router(answers, number, shard, trace);
-    if !answers.accepts_frame(shard, is_restart) {
+    let guard = AckGuard::for_router(replies, number, shard, trace);
+    if !replies.accepts_frame(shard, is_restart) {
         return;
     }
     let Some(leader) = router.active_shard_leader(shard) else { return };
@@ -78,7 +78,7 @@ fn handle_frame(router: &Arc<Router>, answers: &Arc<ForwardReplies>, node: NodeI
         // The sending router bounces the stanza, as the response to the client's frame.
         Err(SubmitError::QueueFull(work)) => {
             router.metrics.count_refused_event("stanza");
-            failed(overloaded());
+            failed(account_overloaded_error());
             if let Work::Inbound(arrived) = *work {
                 arrived.guard.record_error(Condition::ResourceConstraint);
                 arrived.guard.done();

@@ -91,8 +91,8 @@ pub fn plan(view: &ClusterView) -> Vec<Step> {
 /// Counts the shards that are moving, have no leader, or are about to change. 0 means that the placement is complete.
 pub fn count_unsettled_shards(view: &ClusterView) -> u32 {
     let planner = Planner::new(view);
-    let is_led = |shard: &ShardReplicas| shard.leader.is_some_and(|leader| planner.is_reachable(leader));
-    let moving_or_leaderless = view.shards.iter().filter(|shard| !shard.next.is_empty() || !is_led(shard)).count();
+    let has_leader = |shard: &ShardReplicas| shard.leader.is_some_and(|leader| planner.is_reachable(leader));
+    let moving_or_leaderless = view.shards.iter().filter(|shard| !shard.next.is_empty() || !has_leader(shard)).count();
     (moving_or_leaderless + plan(view).len()) as u32
 }
 
@@ -177,16 +177,16 @@ impl<'a> Planner<'a> {
 
     /// Plans moves for shards that lack a voter or have one on a leaving router.
     fn repair(&mut self) {
-        for (shard, placed) in self.shards() {
-            let is_moving = !placed.next.is_empty();
+        for (shard, replicas) in self.shards() {
+            let is_moving = !replicas.next.is_empty();
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
-            let is_stuck = placed.next.iter().any(|node| !placed.voters.contains(node) && !self.is_reachable(*node));
+            let is_stuck = replicas.next.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
             if if is_moving { !is_stuck } else { !self.can_start_move() } {
                 continue;
             }
-            let to = self.repaired_voters(shard, &placed.voters);
-            if !same_voters(&to, placed.final_voters()) && self.has_quorum(&placed.voters) && self.has_quorum(&to) {
-                self.add_move(shard, placed, to);
+            let to = self.repaired_voters(shard, &replicas.voters);
+            if !same_voters(&to, replicas.final_voters()) && self.has_quorum(&replicas.voters) && self.has_quorum(&to) {
+                self.add_move(shard, replicas, to);
             }
         }
     }
@@ -228,21 +228,21 @@ impl<'a> Planner<'a> {
     /// How many routers in `other_voters` share the zone of `node`.
     fn count_in_same_zone(&self, node: NodeId, other_voters: &[NodeId]) -> usize {
         let own = self.members.get(&node);
-        let share = |other: &&NodeId| {
+        let is_in_same_zone = |other: &&NodeId| {
             let other = self.members.get(*other);
             own.zip(other).is_some_and(|(own, other)| own.node != other.node && share_zone(own, other))
         };
-        other_voters.iter().filter(share).count()
+        other_voters.iter().filter(is_in_same_zone).count()
     }
 
     /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
     fn rebalance(&mut self) {
         while self.can_start_move() && self.is_uneven() {
             let planned: Vec<_> = self.steps.iter().map(Step::shard).collect();
-            let idle = self.shards().filter(|(shard, placed)| {
-                placed.next.is_empty() && !planned.contains(shard) && self.has_quorum(&placed.voters)
+            let idle = self.shards().filter(|(shard, replicas)| {
+                replicas.next.is_empty() && !planned.contains(shard) && self.has_quorum(&replicas.voters)
             });
-            let best = idle.flat_map(|(shard, placed)| self.voter_swaps(shard, placed)).max_by_key(|(gain, ..)| *gain);
+            let best = idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
             let Some((_, shard, to)) = best else { return };
             self.add_move(shard, &self.view.shards[shard.0 as usize], to);
         }
@@ -259,18 +259,18 @@ impl<'a> Planner<'a> {
     fn voter_swaps(
         &self,
         shard: ShardId,
-        placed: &ShardReplicas,
+        replicas: &ShardReplicas,
     ) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
-        let reachable = placed.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
-        let pairs = reachable.flat_map(|out| self.candidates(&placed.voters).map(move |new| (out, new)));
-        pairs.filter_map(move |(out, new)| {
-            let rest: Vec<_> = placed.voters.iter().copied().filter(|node| *node != out).collect();
-            let zones = self.count_in_same_zone(out, &rest) as isize - self.count_in_same_zone(new, &rest) as isize;
-            let load = self.loads[&out] as isize - self.loads[&new] as isize;
+        let reachable = replicas.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
+        let pairs = reachable.flat_map(|old_voter| self.candidates(&replicas.voters).map(move |new_voter| (old_voter, new_voter)));
+        pairs.filter_map(move |(old_voter, new_voter)| {
+            let rest: Vec<_> = replicas.voters.iter().copied().filter(|node| *node != old_voter).collect();
+            let zones = self.count_in_same_zone(old_voter, &rest) as isize - self.count_in_same_zone(new_voter, &rest) as isize;
+            let load = self.loads[&old_voter] as isize - self.loads[&new_voter] as isize;
             // Swapping at a load difference of one would only reverse the imbalance.
             let is_better = zones > 0 || (zones == 0 && load > 1);
-            let gain = (zones, load, placed.leader != Some(out), rendezvous_score(shard, &self.members[&new].name));
-            is_better.then(|| (gain, shard, rest.into_iter().chain([new]).collect()))
+            let gain = (zones, load, replicas.leader != Some(old_voter), rendezvous_score(shard, &self.members[&new_voter].name));
+            is_better.then(|| (gain, shard, rest.into_iter().chain([new_voter]).collect()))
         })
     }
 
@@ -299,21 +299,21 @@ impl<'a> Planner<'a> {
 
     /// The shortest chain of handovers from a router that leads the most shards to one that leads at least two fewer.
     fn handover_chain(&self, leaders: &[NodeId]) -> Option<Vec<(ShardId, NodeId)>> {
-        let mut led: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
-        leaders.iter().for_each(|node| *led.entry(*node).or_default() += 1);
-        let most = led.values().copied().max()?;
+        let mut leadership_counts: BTreeMap<_, _> = self.candidates(&[]).map(|node| (node, 0)).collect();
+        leaders.iter().for_each(|node| *leadership_counts.entry(*node).or_default() += 1);
+        let most = leadership_counts.values().copied().max()?;
         // For each router that the search has reached: the shard and the previous router on its path.
         let mut reached: BTreeMap<NodeId, Option<(ShardId, NodeId)>> =
-            led.iter().filter(|(_, count)| **count == most).map(|(node, _)| (*node, None)).collect();
+            leadership_counts.iter().filter(|(_, count)| **count == most).map(|(node, _)| (*node, None)).collect();
         let mut queue: VecDeque<_> = reached.keys().copied().collect();
         while let Some(from) = queue.pop_front() {
             let own = self.shards().filter(|(shard, _)| leaders[shard.0 as usize] == from);
-            for (shard, to) in own.flat_map(|(shard, placed)| placed.voters.iter().map(move |to| (shard, *to))) {
-                if reached.contains_key(&to) || !led.contains_key(&to) {
+            for (shard, to) in own.flat_map(|(shard, replicas)| replicas.voters.iter().map(move |to| (shard, *to))) {
+                if reached.contains_key(&to) || !leadership_counts.contains_key(&to) {
                     continue;
                 }
                 reached.insert(to, Some((shard, from)));
-                if led[&to] + 2 <= most {
+                if leadership_counts[&to] + 2 <= most {
                     let mut chain = vec![(shard, to)];
                     let mut at = from;
                     while let Some(Some((shard, before))) = reached.get(&at) {

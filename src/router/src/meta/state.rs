@@ -475,8 +475,8 @@ pub(super) mod tests {
             let placement = state.placement(ShardId(0)).expect("a shard");
             assert_eq!((placement.group, placement.generation), (GroupId(group), generation));
         }
-        let nowhere = MetaCommand::Recover { shard: ShardId(4), generation: 20, on: BOOTSTRAP_NODE };
-        assert_eq!(state.apply(9, nowhere), MetaOutcome::Refused);
+        let unknown_shard = MetaCommand::Recover { shard: ShardId(4), generation: 20, on: BOOTSTRAP_NODE };
+        assert_eq!(state.apply(9, unknown_shard), MetaOutcome::Refused);
     }
 
     #[test]

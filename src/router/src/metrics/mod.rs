@@ -235,7 +235,7 @@ impl RouterMetrics {
     }
 
     /// Counts a refused resumption.
-    pub fn resumption_refused(&self, reason: &'static str) {
+    pub fn count_refused_resumption(&self, reason: &'static str) {
         self.resumptions_refused.get_or_create(&ReasonLabel { reason }).inc();
     }
 
@@ -272,12 +272,12 @@ impl RouterMetrics {
     }
 
     /// Counts a module's event.
-    pub fn module_event(&self, module: &'static str, event: &'static str, times: u64) {
+    pub fn count_module_event(&self, module: &'static str, event: &'static str, times: u64) {
         self.module_events.get_or_create(&[("module", module), ("event", event)]).inc_by(times);
     }
 
     /// Counts a best-effort stanza that was dropped.
-    pub fn best_effort_dropped(&self) {
+    pub fn count_best_effort_drop(&self) {
         self.dropped.inc();
     }
 

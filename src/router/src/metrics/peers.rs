@@ -50,7 +50,7 @@ impl PeerMetrics {
     }
 
     /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was queued.
-    pub(crate) fn sample(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
+    pub(crate) fn update_gauges(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in STATES {
             self.queues
                 .get_or_create(&[("state", state)])

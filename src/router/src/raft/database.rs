@@ -124,11 +124,11 @@ impl Database {
     /// The digest of all records except the integrity mark.
     fn digest(&self) -> Result<u64, fjall::Error> {
         let mut digest = 0;
-        for area in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
-            for record in self.keyspace(area).iter() {
+        for keyspace_id in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
+            for record in self.keyspace(keyspace_id).iter() {
                 let (key, value) = record.into_inner()?;
                 if *key != *marks::KEY {
-                    digest ^= marks::fingerprint(area as u8, &key, &value);
+                    digest ^= marks::fingerprint(keyspace_id as u8, &key, &value);
                 }
             }
         }
@@ -138,12 +138,12 @@ impl Database {
     /// The value to XOR into the digest for these changes. It removes the old records and adds the new ones.
     pub(crate) fn digest_delta(&self, changes: &Changes<'_>) -> Result<u64, fjall::Error> {
         let mut delta = 0;
-        for ((area, key), value) in changes {
-            if let Some(old) = self.keyspace(*area).get(key)? {
-                delta ^= marks::fingerprint(*area as u8, key, &old);
+        for ((keyspace_id, key), value) in changes {
+            if let Some(old) = self.keyspace(*keyspace_id).get(key)? {
+                delta ^= marks::fingerprint(*keyspace_id as u8, key, &old);
             }
             if let Some(new) = value {
-                delta ^= marks::fingerprint(*area as u8, key, new);
+                delta ^= marks::fingerprint(*keyspace_id as u8, key, new);
             }
         }
         Ok(delta)
@@ -154,10 +154,10 @@ impl Database {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
         let mut batch = self.db.batch().durability(Some(mode));
         batch.insert(&self.node, marks::KEY, marks::encode(mark));
-        for ((area, key), value) in changes {
+        for ((keyspace_id, key), value) in changes {
             match value {
-                Some(value) => batch.insert(self.keyspace(area), key, value),
-                None => batch.remove(self.keyspace(area), key),
+                Some(value) => batch.insert(self.keyspace(keyspace_id), key, value),
+                None => batch.remove(self.keyspace(keyspace_id), key),
             }
         }
         batch.commit()
@@ -195,8 +195,8 @@ impl Database {
         group: GroupId,
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, ReadError> {
-        let (area, key) = record.key(group);
-        match self.keyspace(area).get(key)? {
+        let (keyspace_id, key) = record.key(group);
+        match self.keyspace(keyspace_id).get(key)? {
             Some(stored) => Ok(Some(decode(&stored)?)),
             None => Ok(None),
         }
@@ -206,7 +206,7 @@ impl Database {
     pub(crate) fn flush_memtables(&self) -> Result<(), fjall::Error> {
         [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots]
             .iter()
-            .try_for_each(|area| self.keyspace(*area).rotate_memtable_and_wait())
+            .try_for_each(|keyspace_id| self.keyspace(*keyspace_id).rotate_memtable_and_wait())
     }
 
     fn keyspace(&self, keyspace: KeyspaceId) -> &Keyspace {

@@ -41,7 +41,7 @@ pub(crate) struct Disk {
 impl Disk {
     /// Opens or creates the directory. Blocks.
     pub(crate) fn open(directory: &Path, on_failure: FailureHandler) -> Result<Self, OpenError> {
-        let io = |error: io::Error| OpenError::Io { directory: name(directory), reason: error.to_string() };
+        let io = |error: io::Error| OpenError::Io { directory: display_path(directory), reason: error.to_string() };
         std::fs::create_dir_all(directory).map_err(io)?;
         marks::refuse_if_damaged(directory)?;
         let (database, mark) = Database::open(directory).map_err(|error| error.into_open_error(directory))?;
@@ -103,12 +103,12 @@ impl Disk {
     }
 
     fn database(&self) -> Result<Database, OpenError> {
-        let stopped = || OpenError::Io { directory: name(&self.directory), reason: "the host has stopped".to_owned() };
+        let stopped = || OpenError::Io { directory: display_path(&self.directory), reason: "the host has stopped".to_owned() };
         self.database.lock().clone().ok_or_else(stopped)
     }
 }
 
-fn name(directory: &Path) -> String {
+fn display_path(directory: &Path) -> String {
     directory.display().to_string()
 }
 

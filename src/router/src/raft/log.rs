@@ -52,7 +52,7 @@ impl LogStore {
     }
 
     /// Queues changes without waiting. They become durable with the next synced write.
-    async fn write_behind(&self, changes: Vec<Change>) -> Result<(), io::Error> {
+    async fn write_without_sync(&self, changes: Vec<Change>) -> Result<(), io::Error> {
         match &self.disk {
             Some(disk) => disk.write(changes, Waiter::None).await,
             None => Ok(()),
@@ -147,7 +147,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let first_removed = last.map_or(0, |last| last.index() + 1);
         let removed = self.log.lock().entries.split_off(&first_removed);
-        self.write_behind(removed.into_keys().map(Change::remove).collect()).await
+        self.write_without_sync(removed.into_keys().map(Change::remove).collect()).await
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
@@ -159,7 +159,7 @@ impl RaftLogStorage<Types> for LogStore {
         };
         let mut changes = vec![Change::purged(&upto)];
         changes.extend(removed.into_keys().map(Change::remove));
-        self.write_behind(changes).await
+        self.write_without_sync(changes).await
     }
 }
 

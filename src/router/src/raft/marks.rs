@@ -34,9 +34,9 @@ pub(crate) struct IntegrityMark {
 }
 
 /// A record's contribution to the digest. The same XOR adds it and removes it.
-pub(crate) fn fingerprint(area: u8, key: &[u8], record: &[u8]) -> u64 {
+pub(crate) fn fingerprint(keyspace_id: u8, key: &[u8], record: &[u8]) -> u64 {
     let own_checksum = record.last_chunk::<8>().map_or(record, |checksum| &checksum[..]);
-    codec::checksum(&[&[area], key, own_checksum].concat())
+    codec::checksum(&[&[keyspace_id], key, own_checksum].concat())
 }
 
 /// Encodes a mark for the journal: a magic string to search for, the three numbers, and a checksum.

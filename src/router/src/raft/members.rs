@@ -64,8 +64,8 @@ impl<M: Machine> Group<M> {
             return Err(ChangeError::Refused("this process has no Raft log to replicate".into()));
         }
         let mut wanted: BTreeSet<u64> = voters.iter().map(|router| router.node.0).collect();
-        let stays = wanted.contains(&own.0);
-        if !stays {
+        let stays_voter = wanted.contains(&own.0);
+        if !stays_voter {
             let present = self.status().voters;
             if let Some(successor) =
                 self.most_recent_responder(present.into_iter().filter(|node| wanted.contains(&node.0)))
@@ -87,11 +87,11 @@ impl<M: Machine> Group<M> {
         }
         wanted.extend(learners.iter().map(|router| router.node.0));
         let members = self.membership().members;
-        let left_over: BTreeSet<_> = members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
-        if !left_over.is_empty() {
-            self.change(ChangeMembers::RemoveNodes(left_over)).await?;
+        let obsolete_members: BTreeSet<_> = members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
+        if !obsolete_members.is_empty() {
+            self.change(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }
-        if stays { Ok(()) } else { Err(ChangeError::Undecided) }
+        if stays_voter { Ok(()) } else { Err(ChangeError::Undecided) }
     }
 
     /// Adds the missing members as learners, without waiting for them to catch up.

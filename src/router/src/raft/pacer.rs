@@ -55,7 +55,7 @@ impl Pacer {
     }
 
     /// Waits for the next tick if the node is busy.
-    pub(crate) async fn tick(&self) {
+    pub(crate) async fn wait_for_tick(&self) {
         if self.is_busy() {
             let since_tick = self.state.lock().first_tick.elapsed().as_nanos() % TICK.as_nanos();
             sleep(TICK - Duration::from_nanos(since_tick as u64)).await;
@@ -84,7 +84,7 @@ mod tests {
             sleep(Duration::from_millis(1)).await;
         }
         let start = Instant::now();
-        pacer.tick().await;
+        pacer.wait_for_tick().await;
         start.elapsed()
     }
 

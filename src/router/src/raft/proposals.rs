@@ -51,7 +51,7 @@ pub(crate) async fn run<M: Machine>(
         entry.wait_for_urgent(&mut queue).await;
         let _in_flight = pacer.start_entry();
         if follow_up_until.is_none_or(|until| Instant::now() > until) {
-            pacer.tick().await;
+            pacer.wait_for_tick().await;
         }
         entry.fill(&mut queue);
         let batch = codec::encode_batch(&entry.commands);

@@ -11,7 +11,7 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::answers::ForwardReplies;
+use super::forward_replies::ForwardReplies;
 use super::lanes::LaneTicket;
 
 /// A stanza on its way to its recipient's account.
@@ -67,7 +67,7 @@ enum Origin {
         ingress: IngressId,
     },
     Router {
-        answers: Arc<ForwardReplies>,
+        replies: Arc<ForwardReplies>,
         number: u64,
         shard: ShardId,
     },
@@ -83,20 +83,20 @@ enum Origin {
 }
 
 impl AckGuard {
-    pub fn of_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
+    pub fn for_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
         Self::with_origin(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
     }
 
     /// Creates the guard for frame `number` of another router.
-    pub fn of_router(answers: &Arc<ForwardReplies>, number: u64, shard: ShardId, trace: Trace) -> Self {
-        Self::with_origin(Origin::Router { answers: answers.clone(), number, shard }, trace)
+    pub fn for_router(replies: &Arc<ForwardReplies>, number: u64, shard: ShardId, trace: Trace) -> Self {
+        Self::with_origin(Origin::Router { replies: replies.clone(), number, shard }, trace)
     }
 
-    pub fn of_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
+    pub fn for_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
         Self::with_origin(Origin::Peer { leader: Arc::downgrade(leader) as _, done: Some(done) }, Trace::NONE)
     }
 
-    pub fn of_lane(ticket: LaneTicket, trace: Trace) -> Self {
+    pub fn for_lane(ticket: LaneTicket, trace: Trace) -> Self {
         Self::with_origin(Origin::Lane(ticket), trace)
     }
 
@@ -139,7 +139,7 @@ impl AckGuard {
 
     /// Whether the frame came from a router with so many unanswered frames that more would use up the capacity left for messages.
     pub fn is_from_congested_router(&self) -> bool {
-        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { answers, .. }, .. }) if answers.is_congested())
+        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { replies, .. }, .. }) if replies.is_congested())
     }
 
     /// Joins a duplicate frame's guard to this one, so that both frames are done when this guard's work is done.
@@ -208,10 +208,10 @@ impl AckGuard {
     }
 
     /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody retransmits the frame.
-    pub fn session_frame(&self) -> Option<IngressId> {
+    pub fn session_ingress_id(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
             Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress),
-            Origin::Joined(ref all) => all.iter().find_map(AckGuard::session_frame),
+            Origin::Joined(ref all) => all.iter().find_map(AckGuard::session_ingress_id),
             Origin::Router { .. } | Origin::Lane(_) | Origin::Peer { .. } => None,
         }
     }
@@ -219,11 +219,11 @@ impl AckGuard {
     /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
     pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
-        let Some(Frame { origin: Origin::Session { ingress, .. }, response: kept, .. }) = self.0.as_deref() else {
+        let Some(Frame { origin: Origin::Session { ingress, .. }, response: response_slot, .. }) = self.0.as_deref() else {
             return false;
         };
         let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;
-        is_own && kept.set(answer.clone()).is_ok()
+        is_own && response_slot.set(answer.clone()).is_ok()
     }
 
     /// Marks this clone's work as done.
@@ -272,8 +272,8 @@ impl Drop for Frame {
             Origin::Joined(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
             // Each joined guard reports to its own origin when it is dropped.
             Origin::Joined(_) => {}
-            Origin::Router { answers, number, .. } if done => answers.done(*number),
-            Origin::Router { answers, number, shard } => answers.refuse(*number, *shard),
+            Origin::Router { replies, number, .. } if done => replies.done(*number),
+            Origin::Router { replies, number, shard } => replies.refuse(*number, *shard),
             // The manager may have stopped waiting.
             Origin::Peer { done: sender, .. } => drop(sender.take().filter(|_| done).map(|sender| sender.send(()))),
             Origin::Lane(ticket) if done => ticket.done(),

@@ -90,7 +90,7 @@ pub struct RouterCore {
     /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     /// Limits the concurrent attempts to connect to other servers, with a share for each sender.
-    pub(crate) dials: Pool<String>,
+    pub(crate) peer_dials: Pool<String>,
 }
 
 impl RouterCore {
@@ -110,12 +110,12 @@ impl RouterCore {
             meta: OnceLock::new(),
             leaders: Leaders::default(),
             lanes: Arc::default(),
-            dials: Pool::new(DIAL_BUDGET),
+            peer_dials: Pool::new(DIAL_BUDGET),
         })
     }
 
     /// Waits until the stored cluster membership has been read from disk, then returns [`RouterCore::member`].
-    pub(crate) async fn stored_member(&self) -> Option<(ClusterId, NodeId)> {
+    pub(crate) async fn wait_for_stored_membership(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
     }
 
@@ -189,7 +189,7 @@ impl RouterCore {
         self.meta().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
     }
 
-    pub(crate) fn send_verdict(
+    pub(crate) fn send_login_verdict(
         &self,
         manager: &ManagerHandle,
         request: RequestId,

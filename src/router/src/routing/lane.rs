@@ -21,7 +21,7 @@ pub struct Destination {
 pub struct Lane<T> {
     /// Items that this router's leader gave back when its term ended. They are older than all other items.
     returned: VecDeque<T>,
-    waiting: VecDeque<T>,
+    queued: VecDeque<T>,
     /// The unanswered items, by frame number. All were sent to `destination`.
     in_flight: BTreeMap<u64, T>,
     destination: Destination,
@@ -36,7 +36,7 @@ impl<T> Default for Lane<T> {
     fn default() -> Self {
         Self {
             returned: VecDeque::new(),
-            waiting: VecDeque::new(),
+            queued: VecDeque::new(),
             in_flight: BTreeMap::new(),
             destination: Destination { node: None, term: Term(0) },
             non_blocking: BTreeMap::new(),
@@ -48,7 +48,7 @@ impl<T> Default for Lane<T> {
 
 impl<T> Lane<T> {
     pub fn push(&mut self, item: T) {
-        self.waiting.push_back(item);
+        self.queued.push_back(item);
     }
 
     pub fn push_returned(&mut self, item: T) {
@@ -57,11 +57,11 @@ impl<T> Lane<T> {
 
     /// The next item to send to `to`. `None` if the queue is empty, or if the items in flight must be answered first.
     pub fn next_for(&self, to: Destination) -> Option<&T> {
-        self.returned.front().or(self.waiting.front()).filter(|_| self.in_flight_allows(to))
+        self.returned.front().or(self.queued.front()).filter(|_| self.in_flight_allows(to))
     }
 
     pub fn has_queued(&self) -> bool {
-        !(self.returned.is_empty() && self.waiting.is_empty())
+        !(self.returned.is_empty() && self.queued.is_empty())
     }
 
     /// Whether a new item may be sent at once.
@@ -74,16 +74,16 @@ impl<T> Lane<T> {
     }
 
     pub fn take_next(&mut self) -> Option<T> {
-        self.returned.pop_front().or_else(|| self.waiting.pop_front())
+        self.returned.pop_front().or_else(|| self.queued.pop_front())
     }
 
     /// The items that are not in flight (refused, returned or waiting), oldest first.
     pub fn unsent(&self) -> impl Iterator<Item = &T> {
-        self.refused.values().chain(&self.returned).chain(&self.waiting)
+        self.refused.values().chain(&self.returned).chain(&self.queued)
     }
 
     pub fn unsent_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.refused.values_mut().chain(&mut self.returned).chain(&mut self.waiting)
+        self.refused.values_mut().chain(&mut self.returned).chain(&mut self.queued)
     }
 
     pub fn in_flight(&self) -> impl Iterator<Item = &T> {
@@ -99,7 +99,7 @@ impl<T> Lane<T> {
         let (taken, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| predicate(item));
         self.refused = kept.into_iter().collect();
         let mut taken: Vec<T> = taken.into_iter().map(|(_, item)| item).collect();
-        for queue in [&mut self.returned, &mut self.waiting] {
+        for queue in [&mut self.returned, &mut self.queued] {
             let (matching, kept): (VecDeque<_>, _) = std::mem::take(queue).into_iter().partition(&predicate);
             taken.extend(matching);
             *queue = kept;
@@ -119,11 +119,11 @@ impl<T> Lane<T> {
         self.in_flight.insert(number, item);
     }
 
-    pub fn sent_mut(&mut self, number: u64) -> Option<&mut T> {
+    pub fn sent_item_mut(&mut self, number: u64) -> Option<&mut T> {
         self.in_flight.get_mut(&number).or_else(|| self.non_blocking.get_mut(&number))
     }
 
-    pub fn sent_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
+    pub fn in_flight_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
         let is_destination = self.destination.node == Some(node);
         self.in_flight.values_mut().filter(move |_| is_destination)
     }
@@ -166,7 +166,7 @@ impl<T> Lane<T> {
     fn requeue_refused_if_drained(&mut self) {
         if self.in_flight.is_empty() {
             for (_, item) in std::mem::take(&mut self.refused).into_iter().rev() {
-                self.waiting.push_front(item);
+                self.queued.push_front(item);
             }
         }
     }
@@ -174,7 +174,7 @@ impl<T> Lane<T> {
     /// The number of items that are queued or in flight to other routers.
     pub fn pending(&self) -> usize {
         let remote_in_flight = if self.destination.node.is_some() { self.in_flight.len() } else { 0 };
-        self.returned.len() + self.waiting.len() + self.refused.len() + remote_in_flight
+        self.returned.len() + self.queued.len() + self.refused.len() + remote_in_flight
     }
 }
 
@@ -191,7 +191,7 @@ mod tests {
         Destination { node: Some(node), term: Term(1) }
     }
 
-    fn filled(count: u64) -> Lane<u64> {
+    fn lane_with_items(count: u64) -> Lane<u64> {
         let mut lane = Lane::default();
         (1..=count).for_each(|item| lane.push(item));
         lane
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn unacked_items_at_one_router_block_sending_to_another() {
-        let mut lane = filled(2);
+        let mut lane = lane_with_items(2);
         assert_eq!(send(&mut lane, ROUTER_A, 1), [(1, false), (2, false)]);
         lane.push(3);
         assert_eq!(lane.next_for(remote(ROUTER_B)), None);
@@ -226,7 +226,7 @@ mod tests {
     /// Router A refuses the second item while it still processes the first, and leads again before it receives the third.
     #[test]
     fn refusal_pauses_sending_until_all_replies_arrive_then_resends_in_order() {
-        let mut lane = filled(3);
+        let mut lane = lane_with_items(3);
         send(&mut lane, ROUTER_A, 1);
         lane.push(4);
         lane.mark_refused(2);
@@ -240,7 +240,7 @@ mod tests {
     /// This router's own leadership ends while it processes the first item. Nothing may go to router B until that item is answered.
     #[test]
     fn locally_refused_items_are_resent_in_order() {
-        let mut lane = filled(0);
+        let mut lane = lane_with_items(0);
         for number in 1..=3 {
             assert!(lane.can_send_now(LOCAL));
             lane.mark_sent(LOCAL, number, number);
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn reelected_leader_gets_nothing_until_its_earlier_term_has_replied() {
         for reelected in [LOCAL, remote(ROUTER_A)].map(|first| Destination { term: Term(3), ..first }) {
-            let mut lane = filled(0);
+            let mut lane = lane_with_items(0);
             lane.mark_sent(Destination { term: Term(1), ..reelected }, 101, 1);
             assert!(!lane.can_send_now(reelected));
             lane.push(2);
@@ -273,7 +273,7 @@ mod tests {
     /// The stanzas that an item has produced may be waiting in this same lane.
     #[test]
     fn item_waiting_on_stanzas_it_produced_does_not_block_the_queue() {
-        let mut lane = filled(0);
+        let mut lane = lane_with_items(0);
         (101..=102).for_each(|number| lane.mark_sent(LOCAL, number, number));
         lane.mark_refused(102);
         assert_eq!(send(&mut lane, ROUTER_B, 1), []);
@@ -285,7 +285,7 @@ mod tests {
 
     #[test]
     fn take_if_preserves_order_and_skips_in_flight_items() {
-        let mut lane = filled(5);
+        let mut lane = lane_with_items(5);
         for number in 1..=3 {
             let item = lane.take_next().expect("an item is queued");
             lane.mark_sent(remote(ROUTER_A), number, item);
@@ -301,8 +301,8 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_comes_late_or_twice_changes_nothing() {
-        let mut lane = filled(1);
+    fn late_or_duplicate_reply_is_ignored() {
+        let mut lane = lane_with_items(1);
         send(&mut lane, ROUTER_A, 1);
         lane.mark_refused(1);
         send(&mut lane, ROUTER_A, 2);
@@ -314,7 +314,7 @@ mod tests {
 
     #[test]
     fn lost_link_requeues_in_flight_items_and_clears_the_refusal() {
-        let mut lane = filled(3);
+        let mut lane = lane_with_items(3);
         send(&mut lane, ROUTER_A, 1);
         lane.mark_refused(2);
         lane.on_link_lost(ROUTER_B);
@@ -325,7 +325,7 @@ mod tests {
 
     #[test]
     fn next_item_to_a_router_that_refused_carries_the_restart_flag() {
-        let mut lane = filled(1);
+        let mut lane = lane_with_items(1);
         send(&mut lane, ROUTER_A, 1);
         lane.mark_refused(1);
         assert_eq!(send(&mut lane, ROUTER_B, 1), [(1, false)]);

@@ -22,15 +22,15 @@ pub const PENDING_MAX: usize = 65_536;
 /// The number of pending stanzas above which optional work is deferred or dropped.
 const CONGESTION_THRESHOLD: usize = PENDING_MAX / 4;
 /// Frames to local leaders are numbered from here. A link's frame numbers never get this high.
-const FIRST_LOCAL_NUMBER: u64 = 1 << 63;
+const FIRST_LOCAL_FRAME_NUMBER: u64 = 1 << 63;
 /// The maximum number of frames or probes that are handled in one batch.
-pub const BATCH: usize = 256;
+pub const BATCH_SIZE: usize = 256;
 
 #[derive(Debug, Default)]
 pub struct Lanes {
     lanes: RwLock<Vec<LaneSlot>>,
     /// The number of stanzas that are queued or in flight to other routers.
-    total: AtomicUsize,
+    pending_total: AtomicUsize,
     emptied: Notify,
     local_frames_sent: AtomicU64,
     /// The shards whose lanes the forwarding task must check for stanzas to send.
@@ -67,7 +67,7 @@ impl Lanes {
             pending.store(after, Ordering::SeqCst);
             // Wraps around for a decrease, which gives the right sum.
             let change = after.wrapping_sub(before);
-            if self.total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
+            if self.pending_total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
                 self.emptied.notify_waiters();
             }
         }
@@ -86,17 +86,17 @@ impl Lanes {
     /// The fill levels of the pending stanzas and of the deferred presence probes.
     pub fn levels(&self) -> (QueueLevel, QueueLevel) {
         (
-            QueueLevel::of(self.total.load(Ordering::Relaxed), PENDING_MAX),
+            QueueLevel::of(self.pending_total.load(Ordering::Relaxed), PENDING_MAX),
             QueueLevel::of(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
         )
     }
 
     pub fn is_congested(&self) -> bool {
-        self.total.load(Ordering::Relaxed) > CONGESTION_THRESHOLD
+        self.pending_total.load(Ordering::Relaxed) > CONGESTION_THRESHOLD
     }
 
     /// Whether `count` more probes would be sent or deferred, rather than dropped.
-    pub fn has_room_for_probes(&self, count: usize) -> bool {
+    pub fn has_capacity_for_probes(&self, count: usize) -> bool {
         !self.is_congested() || self.deferred_probes.lock().len() + count <= CONGESTION_THRESHOLD
     }
 
@@ -116,12 +116,12 @@ impl Lanes {
             return Vec::new();
         }
         let mut deferred_probes = self.deferred_probes.lock();
-        std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH).collect()
+        std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH_SIZE).collect()
     }
 
     /// Queues a stanza or broadcast, or returns it if the lanes are full.
     pub fn push(&self, shard: ShardId, forward: Forward) -> Result<(), Forward> {
-        if self.total.load(Ordering::SeqCst) >= PENDING_MAX {
+        if self.pending_total.load(Ordering::SeqCst) >= PENDING_MAX {
             queues::FORWARD.record_overflow();
             return Err(forward);
         }
@@ -131,8 +131,8 @@ impl Lanes {
     }
 
     /// Queues a stanza that this router's leader gave back when its term ended, ahead of newer stanzas.
-    pub fn push_returned(&self, shard: ShardId, arrived: RoutedStanza) {
-        self.with_lane(shard, |lane| lane.push_returned(QueuedForward::new(Forward::Single(arrived))));
+    pub fn push_returned(&self, shard: ShardId, routed: RoutedStanza) {
+        self.with_lane(shard, |lane| lane.push_returned(QueuedForward::new(Forward::Single(routed))));
         self.wake_shard(shard);
     }
 
@@ -147,7 +147,7 @@ impl Lanes {
         })
     }
 
-    pub fn next_local(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<Forward> {
+    pub fn take_next_for_local_leader(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<Forward> {
         self.with_lane(leader.shard_and_term().0, |lane| {
             lane.next_for(local_destination(leader))?;
             let pending = lane.take_next()?;
@@ -161,10 +161,10 @@ impl Lanes {
         lane: &mut Lane<QueuedForward>,
         pending: QueuedForward,
     ) -> Forward {
-        let number = FIRST_LOCAL_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
+        let number = FIRST_LOCAL_FRAME_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_non_blocking) = (Arc::downgrade(self), leader.shard_and_term().0, AtomicBool::new(false));
         let guard =
-            AckGuard::of_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
+            AckGuard::for_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
         let forward = pending.for_leader(guard);
         lane.mark_sent(local_destination(leader), number, pending.mark_sent());
         forward
@@ -172,7 +172,7 @@ impl Lanes {
 
     pub fn mark_refused(&self, shard: ShardId, number: u64) {
         self.with_lane(shard, |lane| {
-            lane.sent_mut(number).into_iter().for_each(QueuedForward::mark_requeued);
+            lane.sent_item_mut(number).into_iter().for_each(QueuedForward::mark_requeued);
             lane.mark_refused(number);
         });
     }
@@ -180,16 +180,16 @@ impl Lanes {
     /// Drops the matching queued stanzas without completing their guards.
     pub fn discard(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
         let predicate =
-            |pending: &QueuedForward| matches!(&pending.forward, Forward::Single(arrived) if predicate(arrived));
+            |pending: &QueuedForward| matches!(&pending.forward, Forward::Single(routed) if predicate(routed));
         // Repeat until none match, because dropping a guard can requeue the stanza that caused the dropped one.
         while self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate))).count() > 0 {}
     }
 
-    pub async fn drained(&self) {
+    pub async fn wait_until_drained(&self) {
         loop {
             let mut emptied = std::pin::pin!(self.emptied.notified());
             emptied.as_mut().enable();
-            if self.total.load(Ordering::SeqCst) == 0 {
+            if self.pending_total.load(Ordering::SeqCst) == 0 {
                 return;
             }
             emptied.await;
@@ -197,14 +197,14 @@ impl Lanes {
     }
 
     /// Waits until some lanes may be able to send again, and returns their shards.
-    pub async fn ready_shards(&self) -> Vec<ShardId> {
+    pub async fn wait_for_ready_shards(&self) -> Vec<ShardId> {
         self.wake.notified().await;
         std::mem::take(&mut *self.ready.lock())
     }
 
     /// The number of stanzas that are queued or in flight to other routers.
     pub fn pending(&self) -> usize {
-        self.total.load(Ordering::Relaxed)
+        self.pending_total.load(Ordering::Relaxed)
     }
 
     /// Wakes the forwarding task to send a shard's queued stanzas.
@@ -281,8 +281,8 @@ mod tests {
         let (lanes, shard) = (Lanes::default(), ShardId(0));
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CONGESTION_THRESHOLD {
-            let arrived = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, Forward::Single(arrived)).expect("the lanes have capacity");
+            let routed = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
+            lanes.push(shard, Forward::Single(routed)).expect("the lanes have capacity");
         }
         let jid = |text: &str| Jid::parse(text).expect("a JID");
         let addresses = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));

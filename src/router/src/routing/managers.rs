@@ -23,7 +23,7 @@ use super::{AckGuard, MessageId};
 use crate::metrics::{BroadcastCopyCounter, queues};
 
 /// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not reading.
-const CONTROL_MAX: usize = 65_536;
+const CONTROL_FRAMES_MAX: usize = 65_536;
 /// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
 const IN_FLIGHT_MAX: usize = 65_536;
 
@@ -43,7 +43,7 @@ pub struct ManagerHandle {
     in_flight: Option<Mutex<InFlightQueue>>,
     /// Notified of each receipt, and when the link closes.
     receipt_received: Notify,
-    copies: BroadcastCopyCounter,
+    broadcast_copies: BroadcastCopyCounter,
 }
 
 #[derive(Debug, Default)]
@@ -52,7 +52,7 @@ struct InFlightQueue {
     last_requested: u64,
     /// The number of the last receipt that the manager has sent.
     last_acked: u64,
-    refused: u64,
+    refused_count: u64,
     stanzas: VecDeque<(u64, InFlightStanza)>,
 }
 
@@ -95,23 +95,23 @@ impl ManagerHandle {
             overflowed: CancellationToken::new(),
             closed: AtomicBool::new(false),
             receipt_received: Notify::new(),
-            copies: BroadcastCopyCounter::default(),
+            broadcast_copies: BroadcastCopyCounter::default(),
         }
     }
 
     /// Sets the manager's protocol version, and the counter of broadcast messages sent over the link.
-    pub fn with_version_and_counter(self, version: u32, copies: BroadcastCopyCounter) -> Self {
-        Self { version, copies, ..self }
+    pub fn with_version_and_counter(self, version: u32, broadcast_copies: BroadcastCopyCounter) -> Self {
+        Self { version, broadcast_copies, ..self }
     }
 
     /// The fill level of the queues of frames that await sending or a receipt.
     pub fn level(&self) -> QueueLevel {
         let unconfirmed = self.in_flight.as_ref().map_or(0, |it| it.lock().stanzas.len());
         let unsent = self.send_queue.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
-        QueueLevel::of(unconfirmed, IN_FLIGHT_MAX).merge(QueueLevel::of(unsent, CONTROL_MAX))
+        QueueLevel::of(unconfirmed, IN_FLIGHT_MAX).merge(QueueLevel::of(unsent, CONTROL_FRAMES_MAX))
     }
 
-    fn overflow(&self) {
+    fn close_on_overflow(&self) {
         queues::MANAGER_LINK.record_overflow();
         self.overflowed.cancel();
     }
@@ -131,7 +131,7 @@ impl ManagerHandle {
         let acked: SmallVec<[(u64, InFlightStanza); 4]> = {
             let mut in_flight = in_flight.lock();
             in_flight.last_acked = receipt;
-            in_flight.refused += refused.len() as u64;
+            in_flight.refused_count += refused.len() as u64;
             let count = in_flight.stanzas.partition_point(|(number, _)| *number <= receipt);
             in_flight.stanzas.drain(..count).collect()
         };
@@ -151,7 +151,7 @@ impl ManagerHandle {
         let Some(in_flight) = &self.in_flight else { return !self.is_closed() };
         let counters = || {
             let in_flight = in_flight.lock();
-            (in_flight.last_requested, in_flight.last_acked, in_flight.refused)
+            (in_flight.last_requested, in_flight.last_acked, in_flight.refused_count)
         };
         let (last, _, refused_before) = counters();
         loop {
@@ -160,8 +160,8 @@ impl ManagerHandle {
             if self.is_closed() {
                 return false;
             }
-            let (_, taken, refused) = counters();
-            if taken >= last {
+            let (_, last_acked, refused) = counters();
+            if last_acked >= last {
                 return refused == refused_before;
             }
             receipt_received.await;
@@ -206,10 +206,10 @@ impl ManagerHandle {
                 Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => return,
                 Err(mpsc::error::TrySendError::Full(frame)) => send_queue.control.push_back(frame),
             }
-        } else if send_queue.control.len() < CONTROL_MAX {
+        } else if send_queue.control.len() < CONTROL_FRAMES_MAX {
             send_queue.control.push_back(frame);
         } else {
-            self.overflow();
+            self.close_on_overflow();
         }
         drop(send_queue);
         self.wake.notify_one();
@@ -229,7 +229,7 @@ impl ManagerHandle {
     pub fn deliver(&self, permit: mpsc::Permit<'_, ToManager>, mut frame: ToManager, guard: &AckGuard) -> bool {
         if let ToManager::Deliver { stanza, trace, .. } = &mut frame {
             *trace = guard.trace();
-            self.copies.count_sent(stanza);
+            self.broadcast_copies.count_sent(stanza);
         }
         if let (Some(in_flight), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
             (&self.in_flight, &mut frame)
@@ -247,7 +247,7 @@ impl ManagerHandle {
                 let stanza = InFlightStanza { shard, term, stanza, targets, guard };
                 in_flight.stanzas.push_back((*receipt, stanza));
                 if in_flight.stanzas.len() > IN_FLIGHT_MAX {
-                    self.overflow();
+                    self.close_on_overflow();
                 }
             }
         }
@@ -417,7 +417,7 @@ impl Managers {
         }
     }
 
-    pub fn is_newest(&self, link: &Arc<ManagerHandle>) -> bool {
+    pub fn is_newest_link(&self, link: &Arc<ManagerHandle>) -> bool {
         self.link(&link.name).is_some_and(|newest| Arc::ptr_eq(&newest, link))
     }
 
@@ -425,7 +425,7 @@ impl Managers {
         self.known.lock().values().filter_map(|known| known.links.last().cloned()).collect()
     }
 
-    pub fn attached_for(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
+    pub fn time_since_attach(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
         let known = self.known.lock();
         let known = known.get(name).filter(|it| !it.links.is_empty())?;
         Some(now.saturating_duration_since(known.since))
@@ -547,11 +547,11 @@ mod tests {
     async fn wait_for_receipts_is_false_when_the_manager_refuses_a_delivery() {
         let (link, _receiver) = handle(8);
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
-        for (receipt, refused, is_all_taken) in receipts {
+        for (receipt, refused, expected) in receipts {
             assert!(link.try_deliver(message(), &AckGuard::none()));
-            let (all_taken, _) =
+            let (are_all_received, _) =
                 tokio::join!(link.wait_for_receipts(), async { link.handle_receipt(receipt, refused) });
-            assert_eq!(all_taken, is_all_taken, "{receipt}");
+            assert_eq!(are_all_received, expected, "{receipt}");
         }
     }
 
@@ -570,7 +570,7 @@ mod tests {
     #[tokio::test]
     async fn a_manager_that_does_not_read_loses_its_link() {
         let (link, _receiver) = handle(1);
-        for _ in 0..=CONTROL_MAX + 1 {
+        for _ in 0..=CONTROL_FRAMES_MAX + 1 {
             link.send(ToManager::Pong);
         }
         assert!(link.next().await.is_none());
@@ -582,7 +582,7 @@ mod tests {
         let links =
             [1, 2].map(|incarnation| Arc::new(ManagerHandle::new(name(incarnation), mpsc::channel(1).0, false)));
         links.iter().for_each(|link| managers.attach(link.clone(), now));
-        assert!(links.iter().all(|link| managers.is_newest(link) && !managers.is_lost(&link.name, now, now, grace)));
+        assert!(links.iter().all(|link| managers.is_newest_link(link) && !managers.is_lost(&link.name, now, now, grace)));
         managers.detach(&links[0], now);
         assert!(managers.is_lost(&name(1), now, now, grace), "a superseded process gets no grace period");
     }

@@ -10,7 +10,7 @@
 //! | `managers` | the frames queued for connection managers |
 
 mod ack_guard;
-pub mod answers;
+pub mod forward_replies;
 mod broadcast;
 pub mod commands;
 mod core;
@@ -29,4 +29,4 @@ pub use self::core::{Dialers, RouterCore, RouterParts};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
 pub use self::message_id::{MessageId, with_duplicate_flag};
 pub use self::queued::Forward;
-pub use self::stanzas::overloaded;
+pub use self::stanzas::account_overloaded_error;

@@ -22,18 +22,18 @@ pub const BROADCASTS_MAX: usize = 1_000;
 pub struct QueuedForward {
     pub forward: Forward,
     /// When the stanza was last queued. Meaningless while it is in flight.
-    since: Instant,
+    queued_at: Instant,
     /// The total time that the stanza waited before it was last sent.
     waited: Duration,
 }
 
 impl QueuedForward {
     pub fn new(forward: Forward) -> Self {
-        Self { forward, since: clock::instant(), waited: Duration::ZERO }
+        Self { forward, queued_at: clock::instant(), waited: Duration::ZERO }
     }
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
-        self.waited + now.saturating_duration_since(self.since) >= time
+        self.waited + now.saturating_duration_since(self.queued_at) >= time
             && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
     }
 
@@ -57,7 +57,7 @@ impl QueuedForward {
 
     /// Records that the stanza is sent to a leader, which pauses its timeout.
     pub fn mark_sent(mut self) -> Self {
-        self.waited += clock::instant().saturating_duration_since(self.since);
+        self.waited += clock::instant().saturating_duration_since(self.queued_at);
         // If the broadcast is requeued later, some recipients may already have it.
         if let Forward::Broadcast(broadcast) = &mut self.forward {
             broadcast.mark_possible_duplicate();
@@ -70,7 +70,7 @@ impl QueuedForward {
         if let Forward::Single(RoutedStanza { stanza, .. }) = &mut self.forward {
             Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
         }
-        self.since = clock::instant();
+        self.queued_at = clock::instant();
     }
 }
 
@@ -98,14 +98,14 @@ impl Forward {
 
     pub fn guard(&self) -> &AckGuard {
         match self {
-            Forward::Single(arrived) => &arrived.guard,
+            Forward::Single(routed) => &routed.guard,
             Forward::Broadcast(broadcast) => &broadcast.guard,
         }
     }
 
     pub fn into_guard(self) -> AckGuard {
         match self {
-            Forward::Single(arrived) => arrived.guard,
+            Forward::Single(routed) => routed.guard,
             Forward::Broadcast(broadcast) => broadcast.guard,
         }
     }
@@ -117,7 +117,7 @@ impl Forward {
     /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
     pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
-            Forward::Single(arrived) => router.fail(arrived, error),
+            Forward::Single(routed) => router.fail(routed, error),
             Forward::Broadcast(broadcast) => {
                 tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
                 broadcast.guard.done();
@@ -180,7 +180,7 @@ mod tests {
 
     fn ids(pending: Vec<QueuedForward>) -> Vec<String> {
         let id = |it: &QueuedForward| match &it.forward {
-            Forward::Single(arrived) => arrived.stanza.id.as_deref().unwrap_or_default().to_owned(),
+            Forward::Single(routed) => routed.stanza.id.as_deref().unwrap_or_default().to_owned(),
             Forward::Broadcast(_) => panic!("unexpected broadcast"),
         };
         pending.iter().map(id).collect()
@@ -216,11 +216,11 @@ mod tests {
     /// P7: room messages get the longer timeout only while they fit into the lanes and into a client's outbox.
     #[test]
     fn room_messages_stay_queued_longer_than_other_stanzas() {
-        let of_room = |kind| {
+        let room_broadcast = |kind| {
             let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
             QueuedForward::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
         };
-        let groupchat = || of_room(StanzaType::Message(MessageType::Groupchat));
+        let groupchat = || room_broadcast(StanzaType::Message(MessageType::Groupchat));
         let mut lane = Lane::default();
         lane.push(groupchat());
         lane.push(message_from("romeo", "1"));
@@ -229,7 +229,7 @@ mod tests {
         assert_eq!(take_expired(&mut lane, late, true).len(), 1);
         lane.push(groupchat());
         assert_eq!(take_expired(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
-        lane.push(of_room(StanzaType::Presence(PresenceType::Unavailable)));
+        lane.push(room_broadcast(StanzaType::Presence(PresenceType::Unavailable)));
         (0..=BROADCASTS_MAX).for_each(|_| lane.push(groupchat()));
         assert_eq!(take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
         assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");

@@ -14,17 +14,17 @@ use super::{AckGuard, Broadcast, Forward, MessageId, RoutedStanza, RouterCore, w
 
 impl RouterCore {
     /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
-    pub fn route(self: &Arc<Self>, arrived: RoutedStanza) {
-        if arrived.stanza.to.is_none() {
-            tracing::error!(kind = ?arrived.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
-            return arrived.guard.done();
+    pub fn route(self: &Arc<Self>, routed: RoutedStanza) {
+        if routed.stanza.to.is_none() {
+            tracing::error!(kind = ?routed.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
+            return routed.guard.done();
         }
-        let Some(to) = self.engine().recipient(&arrived.stanza) else {
-            return self.fail(arrived, &Condition::RemoteServerNotFound.into());
+        let Some(to) = self.engine().recipient(&routed.stanza) else {
+            return self.fail(routed, &Condition::RemoteServerNotFound.into());
         };
         self.metrics.count_routed();
         let shard = shard_of(to.bare_str(), self.shards());
-        self.send(shard, Forward::Single(arrived));
+        self.send(shard, Forward::Single(routed));
     }
 
     /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
@@ -35,7 +35,7 @@ impl RouterCore {
     /// Routes a stanza that needs no ack, or drops it if the lanes are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         match self.lanes.is_congested() {
-            true => self.metrics.best_effort_dropped(),
+            true => self.metrics.count_best_effort_drop(),
             false => self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() }),
         }
     }
@@ -98,7 +98,7 @@ impl RouterCore {
     /// Handles an unconfirmed message whose delivering leadership has ended. The router that sent the message must retransmit it, so it is
     /// requeued here if this router leads the sender's session.
     pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
-        match guard.session_frame() {
+        match guard.session_ingress_id() {
             // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
             Some(_) if MessageId::of_account_message(&stanza).is_none() => guard.done(),
             Some(ingress) => {
@@ -136,7 +136,7 @@ impl RouterCore {
         }
         let is_deferred = |answer: Envelope| {
             // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
-            let frame = guard.session_frame().filter(|_| ingress.is_some());
+            let frame = guard.session_ingress_id().filter(|_| ingress.is_some());
             let Some(IngressId { session, epoch, .. }) = frame else { return false };
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
@@ -158,6 +158,6 @@ impl RouterCore {
 }
 
 /// The error for a stanza whose account's queue is full.
-pub fn overloaded() -> StanzaError {
+pub fn account_overloaded_error() -> StanzaError {
     StanzaError::new(Condition::ResourceConstraint).with_text("This account is overloaded. Try again later.")
 }

@@ -35,7 +35,7 @@ async fn administer(
 async fn admin_command_reaches_the_account_leader_from_any_router() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(ROUTER_NAMES[2]).await;
+    let account = world.account_led_by(ROUTER_NAMES[2]).await;
     let session = manager.bind_available(&account, "phone").await;
     for router in ROUTER_NAMES {
         let sessions = administration(&world, router).sessions(None, 10).await.expect("a list");
@@ -46,15 +46,15 @@ async fn admin_command_reaches_the_account_leader_from_any_router() {
     let close = || AccountAction::CloseSessions { resource: Some("phone".into()) };
     assert_eq!(administer(&world, ROUTER_NAMES[1], &account, close()).await, Ok(Outcome::Done));
     assert_eq!(manager.wait_closed(session).await, StreamCondition::UndefinedCondition);
-    let gone = administer(&world, ROUTER_NAMES[0], &account, close()).await;
-    assert!(matches!(gone, Err(AdministrationError::NotFound(_))), "{gone:?}");
+    let not_found = administer(&world, ROUTER_NAMES[0], &account, close()).await;
+    assert!(matches!(not_found, Err(AdministrationError::NotFound(_))), "{not_found:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_command_waits_for_the_next_leader_of_its_account() {
     let world = World::three_routers().await;
     let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(ROUTER_NAMES[2]).await;
+    let account = world.account_led_by(ROUTER_NAMES[2]).await;
     world.kill(ROUTER_NAMES[2]);
     assert_eq!(administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await, Ok(Outcome::Done));
 }
@@ -63,7 +63,7 @@ async fn a_command_waits_for_the_next_leader_of_its_account() {
 async fn admin_command_times_out_without_a_leader() {
     let world = World::three_routers().await;
     let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(ROUTER_NAMES[2]).await;
+    let account = world.account_led_by(ROUTER_NAMES[2]).await;
     world.kill(ROUTER_NAMES[1]);
     world.kill(ROUTER_NAMES[2]);
     let refused = administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await;
@@ -76,7 +76,7 @@ async fn a_registration_reaches_the_leader_of_the_account() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     for router in ROUTER_NAMES {
-        let account = world.account_at(router).await;
+        let account = world.account_led_by(router).await;
         let stanza = Arc::new(Envelope::iq(IqType::Get, "reg", Some(&Element::new("jabber:iq:register", "query"))));
         let register = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
         let reply = manager.request(&account, register).await;
@@ -91,8 +91,8 @@ async fn router_does_not_identify_itself_before_reading_its_disk() {
     let world = World::single_router().await;
     let node = world.new_node("padua");
     let acceptor = Acceptor(node.router.clone());
-    let asked = tokio::time::timeout(std::time::Duration::from_secs(60), acceptor.identify()).await;
-    assert!(asked.is_err());
+    let identity = tokio::time::timeout(std::time::Duration::from_secs(60), acceptor.identify()).await;
+    assert!(identity.is_err());
     node.router.set_membership(None);
     assert_eq!(eventually("an answer", acceptor.identify()).await.member, None);
 }

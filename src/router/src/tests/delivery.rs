@@ -19,8 +19,8 @@ async fn message_between_routers_is_delivered_once_and_then_accepted() {
     let mut one = Manager::attach(&world, "cm-1").await;
     let mut other = Manager::attach(&world, "cm-2").await;
     for (from, to) in [(0, 1), (1, 2), (2, 2)] {
-        let sender = world.account_at(ROUTER_NAMES[from]).await;
-        let recipient = world.accounts_at(ROUTER_NAMES[to]).await.pop().expect("an account");
+        let sender = world.account_led_by(ROUTER_NAMES[from]).await;
+        let recipient = world.accounts_led_by(ROUTER_NAMES[to]).await.pop().expect("an account");
         let sending = one.bind_as(&sender, None).await;
         let receiving = other.bind_available(&recipient, "phone").await;
         one.send_xml(sending, &chat(&recipient, "hello"));
@@ -36,8 +36,8 @@ async fn message_between_routers_is_delivered_once_and_then_accepted() {
 async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(ROUTER_NAMES[0]).await;
-    let recipient = world.account_at(ROUTER_NAMES[1]).await;
+    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     let ids: Vec<String> = (0..100).map(|number| number.to_string()).collect();
@@ -58,7 +58,7 @@ async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
 async fn undeliverable_stanza_bounces_with_an_error() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(ROUTER_NAMES[0]).await;
+    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&sender, None).await;
     for to in ["nobody1@example.com", "nobody2@example.com", "nobody3@example.com", "romeo@elsewhere.example"] {
         let to = vesta_xmpp::BareJid::parse(to).expect("a JID");
@@ -74,7 +74,7 @@ fn is_message(stanza: &Envelope) -> bool {
 }
 
 /// Juliet's account, with 300 large offline messages from one sender.
-struct Backlog {
+struct BacklogFixture {
     manager: Manager,
     sender_session: SessionId,
     recipient: BareJid,
@@ -82,11 +82,11 @@ struct Backlog {
     world: World,
 }
 
-impl Backlog {
+impl BacklogFixture {
     async fn new() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&sender, None).await;
         let large = format!("<subject>{}</subject></message>", "x".repeat(40_000));
         let ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
@@ -124,7 +124,7 @@ impl Backlog {
 /// P1, P7: the offline messages exceed a session's limit of unacked stanzas. A new message from the same sender arrives after them.
 #[tokio::test(start_paused = true)]
 async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
-    let mut it = Backlog::new().await;
+    let mut it = BacklogFixture::new().await;
     let receiving = it.connect("phone", Digest([7; 32])).await;
     it.ids.push("meanwhile".into());
     it.manager.send_xml(it.sender_session, &chat(&it.recipient, "meanwhile"));
@@ -138,7 +138,7 @@ async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
 /// to trigger it.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
-    let mut it = Backlog::new().await;
+    let mut it = BacklogFixture::new().await;
     let receiving = it.connect("phone", Digest([7; 32])).await;
     it.world.kill(ROUTER_NAMES[1]);
     it.manager.wait_for_new_leader(shard(&it.recipient), ROUTER_NAMES[1]).await;
@@ -148,7 +148,7 @@ async fn offline_flush_continues_under_the_next_leader() {
 }
 
 /// Juliet's phone, which is not available yet and has 100 offline messages.
-struct Phone {
+struct PhoneFixture {
     manager: Manager,
     session: SessionId,
     recipient: BareJid,
@@ -156,11 +156,11 @@ struct Phone {
     world: World,
 }
 
-impl Phone {
+impl PhoneFixture {
     async fn with_negative_priority() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sending = manager.bind_as(&sender, None).await;
         let session = manager.bind_as(&recipient, Some("phone")).await;
         manager.send_xml(session, "<presence><priority>-1</priority></presence>");
@@ -192,7 +192,7 @@ impl Phone {
 /// P2: the message store has not recorded which offline messages were flushed.
 #[tokio::test(start_paused = true)]
 async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
-    let it = Phone::with_negative_priority().await;
+    let it = PhoneFixture::with_negative_priority().await;
     // The store now refuses the leader's writes.
     let fence = it
         .world
@@ -209,7 +209,7 @@ async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
 /// P1: the flushed messages have not left the leader when it dies.
 #[tokio::test(start_paused = true)]
 async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
-    let mut it = Phone::with_negative_priority().await;
+    let mut it = PhoneFixture::with_negative_priority().await;
     it.manager.set_drop_deliveries(true);
     it.assert_flush_survives_leader_kill().await;
 }
@@ -221,7 +221,7 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     first.send_xml(sending, &chat(&recipient, "1"));
     first.send_xml(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
@@ -251,7 +251,7 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     // More than one flush batch.
     let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
@@ -281,7 +281,7 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
 /// P1: the store fails during the flush, and no later stanza triggers a retry.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_the_store_recovers() {
-    let mut it = Phone::with_negative_priority().await;
+    let mut it = PhoneFixture::with_negative_priority().await;
     it.world.store.set_unavailable(true);
     it.manager.send_xml(it.session, "<presence/>");
     it.manager.process_frames_until_idle(Duration::from_secs(2)).await;
@@ -292,7 +292,7 @@ async fn offline_flush_continues_when_the_store_recovers() {
 /// P7: messages in flight to an overloaded manager are not read from the store again.
 #[tokio::test(start_paused = true)]
 async fn in_flight_offline_messages_are_not_reread_from_the_store() {
-    let mut it = Phone::with_negative_priority().await;
+    let mut it = PhoneFixture::with_negative_priority().await;
     it.manager.set_drop_deliveries(true);
     it.manager.send_xml(it.session, "<presence/>");
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
@@ -304,16 +304,16 @@ async fn in_flight_offline_messages_are_not_reread_from_the_store() {
 /// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
 async fn store_state_of_an_offline_account_is_read_once() {
-    let it = Backlog::new().await;
-    let asked = it.world.store.take_calls();
+    let it = BacklogFixture::new().await;
+    let store_calls = it.world.store.take_calls();
     // Once for the recipient and once for the sender.
-    assert!(asked.iter().filter(|call| **call == "log_state").count() <= 2, "{asked:?}");
+    assert!(store_calls.iter().filter(|call| **call == "log_state").count() <= 2, "{store_calls:?}");
 }
 
 /// P3: a second device comes online after the first has received some of the messages and lost its connection.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_restarts_from_the_beginning_for_the_next_device() {
-    let mut it = Backlog::new().await;
+    let mut it = BacklogFixture::new().await;
     let phone = it.connect("phone", Digest([7; 32])).await;
     it.manager.lose_connection(phone);
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;

@@ -19,8 +19,8 @@ async fn setup_unacked_phone(ids: &[&str]) -> (Manager, BareJid, SessionId, Sess
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
     let world = World::with_modules(vec![Arc::new(offline)]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_at(ROUTER_NAMES[0]).await;
-    let romeo = world.account_at(ROUTER_NAMES[1]).await;
+    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
+    let romeo = world.account_led_by(ROUTER_NAMES[1]).await;
     let sender_session = manager.bind_as(&romeo, Some("orchard")).await;
     let phone = manager.bind_available(&juliet, "phone").await;
     manager.enable_resumption(phone, DIGEST).await;
@@ -109,8 +109,8 @@ async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
     manager.enable_resumption(tablet, Digest([8; 32])).await;
-    let gone = juliet.with_resource("gone").expect("a JID");
-    manager.send_xml(sender_session, &chat(&juliet, "1").replace(juliet.as_str(), gone.as_str()));
+    let vanished_resource = juliet.with_resource("gone").expect("a JID");
+    manager.send_xml(sender_session, &chat(&juliet, "1").replace(juliet.as_str(), vanished_resource.as_str()));
     for device in [phone, tablet] {
         manager.receive_until(device, is_message).await;
     }
@@ -151,7 +151,7 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     let world = World::with_modules(vec![Arc::new(offline)]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (juliet, romeo) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (juliet, romeo) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sender_session = second.bind_as(&romeo, None).await;
     // More than one flush batch.
     let ids: Vec<_> = (0..40).map(|number| number.to_string()).collect();
@@ -194,7 +194,7 @@ async fn setup_detached_phone_and_desktop(messages: usize) -> (Manager, SessionI
     let offline = xep0160_offline::OfflineMessages::new(&Default::default());
     let world = World::with_modules(vec![Arc::new(offline), archive()]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sender_session = manager.bind_as(&sender, None).await;
     let phone = manager.bind_available(&recipient, "phone").await;
     manager.enable_resumption(phone, DIGEST).await;
@@ -239,7 +239,7 @@ impl DetachedPhone {
         let offline = xep0160_offline::OfflineMessages::new(&Default::default());
         let world = World::with_modules(vec![Arc::new(offline), module]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (romeo, juliet) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let (romeo, juliet) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&romeo, None).await;
         let desktop = manager.bind_as(&juliet, Some("desktop")).await;
         manager.enable_resumption(desktop, DIGEST).await;

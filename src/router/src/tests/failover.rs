@@ -152,8 +152,8 @@ async fn graceful_router_shutdown_loses_no_stanzas() {
 async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_at(ROUTER_NAMES[0]).await;
-    let romeo = world.account_at(ROUTER_NAMES[1]).await;
+    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
+    let romeo = world.account_led_by(ROUTER_NAMES[1]).await;
     world.subscribe_mutually(&juliet, &romeo).await;
     let contact = manager.bind_available(&romeo, "orchard").await;
     let session = manager.bind_available(&juliet, "balcony").await;
@@ -173,7 +173,7 @@ async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() 
 async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(ROUTER_NAMES[2]).await;
+    let account = world.account_led_by(ROUTER_NAMES[2]).await;
     world.kill(ROUTER_NAMES[2]);
     let session = manager.bind_as(&account, Some("phone")).await;
     assert_eq!(manager.jid(session).resource(), "phone");
@@ -229,19 +229,19 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let set_leading = |account: &BareJid, is_active| {
+    let set_leader_active = |account: &BareJid, is_active| {
         set_active(&verona, &verona.any_shard_leader(shard(account)).expect("the router leads the shard"), is_active)
     };
-    set_leading(&recipient, false);
+    set_leader_active(&recipient, false);
     manager.send_xml(sender_session, &chat(&recipient, "1"));
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
-    set_leading(&sender, false);
+    set_leader_active(&sender, false);
     manager.send_xml(sender_session, &chat(&recipient, "2"));
     manager.process_frames_until_idle(Duration::from_secs(60)).await;
     assert_eq!(manager.unaccepted(sender_session), 2);
-    set_leading(&sender, true);
+    set_leader_active(&sender, true);
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
-    set_leading(&recipient, true);
+    set_leader_active(&recipient, true);
     assert_eq!(manager.next_ids(recipient_session, 2).await, ["1", "2"]);
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(sender_session).await;
@@ -253,21 +253,21 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
 async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let accounts = world.accounts_at(ROUTER_NAMES[0]).await;
+    let accounts = world.accounts_led_by(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let receiving = manager.bind_available(&accounts[1], "phone").await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let set_leading = |is_active| {
-        for leading in verona.all_shard_leaders() {
-            set_active(&verona, &leading, is_active);
+    let set_leader_active = |is_active| {
+        for shard_leader in verona.all_shard_leaders() {
+            set_active(&verona, &shard_leader, is_active);
         }
     };
     for round in ["a", "b"] {
-        set_leading(false);
+        set_leader_active(false);
         manager.send_xml(sending, &chat(&accounts[1], round));
         manager.assert_no_stanzas(receiving).await;
         assert_eq!(manager.unaccepted(sending), 1);
-        set_leading(true);
+        set_leader_active(true);
         assert_eq!(manager.next_ids(receiving, 1).await, [round]);
         manager.wait_all_accepted(sending).await;
     }
@@ -286,25 +286,25 @@ async fn partitioned_router_causes_no_elections() {
         let term = |shard| world.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
         (0..SHARDS).map(term).collect()
     };
-    for is_mute in [true, false] {
+    for is_one_way in [true, false] {
         let world = World::three_routers().await;
-        match is_mute {
-            true => world.network.mute(ROUTER_NAMES[0]),
+        match is_one_way {
+            true => world.network.drop_outgoing(ROUTER_NAMES[0]),
             false => world.network.partition(ROUTER_NAMES[0]),
         }
         // Wait until the other routers lead all shards and have balanced them.
         tokio::time::sleep(Duration::from_secs(30)).await;
-        let meanwhile = terms(&world);
+        let terms_while_partitioned = terms(&world);
         tokio::time::sleep(Duration::from_secs(60)).await;
-        assert_eq!(terms(&world), meanwhile, "mute: {is_mute}");
-        match is_mute {
-            true => world.network.unmute(ROUTER_NAMES[0]),
+        assert_eq!(terms(&world), terms_while_partitioned, "mute: {is_one_way}");
+        match is_one_way {
+            true => world.network.restore_outgoing(ROUTER_NAMES[0]),
             false => world.network.heal(ROUTER_NAMES[0]),
         }
-        eventually("placement has converged", world.settled()).await;
+        eventually("placement has converged", world.wait_until_settled()).await;
         let after = terms(&world);
-        let is_stable = meanwhile.iter().zip(&after).all(|(before, now)| *now <= before + EXTRA_TERMS_MAX);
-        assert!(is_stable, "mute: {is_mute}: {meanwhile:?} have become {after:?}");
+        let is_stable = terms_while_partitioned.iter().zip(&after).all(|(before, now)| *now <= before + EXTRA_TERMS_MAX);
+        assert!(is_stable, "mute: {is_one_way}: {terms_while_partitioned:?} have become {after:?}");
     }
 }
 
@@ -313,8 +313,8 @@ async fn partitioned_router_causes_no_elections() {
 async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(ROUTER_NAMES[0]).await;
-    let recipient = world.account_at(ROUTER_NAMES[1]).await;
+    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_available(&sender, "phone").await;
     // The recipient's shard has no acting leader, and the sender's leader is not told, as if the shard had other voters.
     let verona = world.router(ROUTER_NAMES[0]);
@@ -374,9 +374,9 @@ async fn transfer_to(world: &World, shard: ShardId, successor: &str) {
     eventually("the successor leads the shard", async {
         while world.leader(shard) != Some(successor) {
             if let Some(router) = world.leader(shard).map(|name| world.router(name))
-                && let Some(led) = router.active_shard_leader(shard)
+                && let Some(shard_leader) = router.active_shard_leader(shard)
             {
-                let voters = led.state.group.membership().members;
+                let voters = shard_leader.state.group.membership().members;
                 // Retried until the transfer is possible.
                 let _ = change_shard(&router, ShardChange { shard, voters, leader }).await;
             }
@@ -525,9 +525,9 @@ async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
     world.kill(ROUTER_NAMES[0]);
     let leader = world.router(first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await);
     let pending = || {
-        let leading = leader.active_shard_leader(shard(&recipient))?;
-        let key = leading.state.read(|state| state.by_number(recipient_session.number).map(|it| it.session.key))?;
-        Some(leading.delivery.undelivered_ids(key, Sequence(0))).filter(|pending| !pending.is_empty())
+        let shard_leader = leader.active_shard_leader(shard(&recipient))?;
+        let key = shard_leader.state.read(|state| state.by_number(recipient_session.number).map(|it| it.session.key))?;
+        Some(shard_leader.delivery.undelivered_ids(key, Sequence(0))).filter(|pending| !pending.is_empty())
     };
     eventually("the message store is read", async {
         while pending().is_none() {
@@ -544,16 +544,16 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let router = world.router(ROUTER_NAMES[1]);
-    let led = router.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
-    let voters = led.state.group.membership().members;
+    let shard_leader = router.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
+    let voters = shard_leader.state.group.membership().members;
     let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node());
     // The manager sends no receipt, so the transfer has to wait.
     second.set_drop_deliveries(true);
     first.send_xml(sender_session, &chat(&recipient, "last"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
-    let asked = change_shard(&router, ShardChange { shard: led.shard, voters, leader });
+    let transfer = change_shard(&router, ShardChange { shard: shard_leader.shard, voters, leader });
     assert!(
-        tokio::time::timeout(Duration::from_millis(50), asked).await.is_err(),
+        tokio::time::timeout(Duration::from_millis(50), transfer).await.is_err(),
         "the transfer waits for pending receipts"
     );
     second.set_drop_deliveries(false);

@@ -90,7 +90,7 @@ impl FakeRouter {
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     let mut sender = FakeRouter::connect(&world, &recipient).await;
     let verona = world.router(ROUTER_NAMES[0]);
@@ -112,7 +112,7 @@ async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
 async fn stanza_retransmitted_over_another_link_is_deduplicated() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     for _ in 0..2 {
         let mut sender = FakeRouter::connect(&world, &recipient).await;
@@ -128,7 +128,7 @@ async fn stanza_retransmitted_over_another_link_is_deduplicated() {
 #[tokio::test(start_paused = true)]
 async fn full_account_queue_is_reported_to_the_forwarding_router() {
     let world = World::single_router().await;
-    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
     let mut sender = FakeRouter::connect(&world, &recipient).await;
     world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&recipient)).expect("the router leads the shard").suspend();
     let too_many = QUEUED_MAX as u64 + 1;
@@ -145,7 +145,7 @@ async fn full_account_queue_is_reported_to_the_forwarding_router() {
 async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
     let sender = FakeRouter::connect(&world, &recipient).await;
     sender.send_reordered_presence(&world, manager.jid(receiving)).await;
@@ -158,7 +158,7 @@ async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
 async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_at(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
     let sender = FakeRouter::connect(&world, &recipient).await;
     let (verona, other_shard) = (world.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARDS));
@@ -179,8 +179,8 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(ROUTER_NAMES[0]).await;
-    let recipient = world.account_at(ROUTER_NAMES[1]).await;
+    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     let (verona, padua) = (world.router(ROUTER_NAMES[0]), world.router(ROUTER_NAMES[1]));
@@ -201,7 +201,7 @@ async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
 async fn request_is_answered_after_its_effects_reach_other_shards() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (owner, contact) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (owner, contact) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     world.subscribe_mutually(&owner, &contact).await;
     let owner_session = manager.bind_as(&owner, None).await;
     let contact_session = manager.bind_available(&contact, "phone").await;

@@ -42,7 +42,7 @@ impl PushFixture {
         let world = World::with_modules(modules).await;
         let (mut phone_manager, mut manager) =
             (Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await);
-        let (juliet, romeo) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+        let (juliet, romeo) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let (phone, romeo) =
             (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
@@ -70,7 +70,7 @@ impl PushFixture {
         self.phone_manager.process_frames_during("the room has the message", accepted).await;
     }
 
-    async fn assert_pushed(&mut self, id: &str) {
+    async fn assert_push_sent(&mut self, id: &str) {
         self.manager.take_inbox(self.romeo);
         self.send_groupchat("quiet", id).await;
         self.manager.receive_until(self.romeo, |stanza| stanza.kind == StanzaType::Iq(IqType::Set)).await;
@@ -88,28 +88,28 @@ impl PushFixture {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sleeping_phone_is_pushed_and_resumes_after_a_handover() {
+async fn hibernating_session_gets_pushes_and_resumes_after_a_handover() {
     let mut it = PushFixture::new().await;
     it.send_groupchat("quiet", "seen").await;
     it.phone_manager.lose_connection(it.phone);
     it.send_groupchat("quiet", "early").await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     assert!(it.phone_manager.drop_session(it.phone).is_some(), "the router tells the manager to drop the session");
-    it.assert_pushed("late").await;
+    it.assert_push_sent("late").await;
     it.manager.send_xml(it.romeo, &chat(&it.juliet, "chat"));
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
 
-    let leading = it.world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&it.juliet)).expect("the leader");
+    let shard_leader = it.world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&it.juliet)).expect("the leader");
     it.manager
-        .process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading))
+        .process_frames_during("the shard is handed over", hand_over_shard(shard_leader.router.node(), &shard_leader))
         .await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    it.assert_pushed("last").await;
+    it.assert_push_sent("last").await;
     assert_eq!(it.resume_and_collect_ids(1).await, ["early", "late", "chat", "last"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn sleeping_phone_keeps_its_session_and_chat_messages_when_its_leader_is_killed() {
+async fn hibernating_session_and_its_chat_messages_survive_a_killed_leader() {
     let mut it = PushFixture::new().await;
     it.phone_manager.lose_connection(it.phone);
     it.send_groupchat("quiet", "dropped").await;
@@ -119,7 +119,7 @@ async fn sleeping_phone_keeps_its_session_and_chat_messages_when_its_leader_is_k
     it.manager.wait_all_accepted(it.romeo).await;
     it.world.kill(ROUTER_NAMES[0]);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
-    it.assert_pushed("last").await;
+    it.assert_push_sent("last").await;
     assert_eq!(it.resume_and_collect_ids(0).await, ["chat", "last"]);
 }
 
@@ -162,16 +162,16 @@ async fn room_without_an_archive_keeps_its_messages_while_they_fit() {
 #[tokio::test(start_paused = true)]
 async fn large_unacknowledged_notifications_do_not_prevent_hibernation() {
     let mut it = PushFixture::new().await;
-    let (phone, picture) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
+    let (phone, avatar) = (it.phone_manager.jid(it.phone), "x".repeat(60_000));
     for _ in 0..5 {
-        let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{picture}</x></message>");
+        let xml = format!("<message type='headline' id='avatar' to='{phone}'><x xmlns='urn:x'>{avatar}</x></message>");
         it.manager.send_xml(it.romeo, &xml);
     }
     it.run_for(Duration::from_millis(500)).await;
     it.phone_manager.lose_connection(it.phone);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.phone_manager.drop_session(it.phone);
-    it.assert_pushed("last").await;
+    it.assert_push_sent("last").await;
     assert_eq!(it.resume_and_collect_ids(0).await, ["avatar", "avatar", "avatar", "avatar", "avatar", "last"]);
 }
 

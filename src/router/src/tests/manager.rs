@@ -27,7 +27,7 @@ use super::world::{EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARDS, World, eventual
 /// A connection manager, linked to every router.
 pub(super) struct Manager {
     name: ManagerName,
-    wires: Arc<Network>,
+    network: Arc<Network>,
     links: HashMap<&'static str, mpsc::Sender<ToRouter>>,
     frames: mpsc::Receiver<(&'static str, Option<ToManager>)>,
     frames_sender: mpsc::Sender<(&'static str, Option<ToManager>)>,
@@ -61,8 +61,8 @@ pub(super) struct Session {
     window: VecDeque<Inbound>,
     accepted: u64,
     received: u64,
-    entries: ReceivedMessages,
-    marks: HighWaterMarks,
+    received_messages: ReceivedMessages,
+    high_water_marks: HighWaterMarks,
     inbox: VecDeque<Envelope>,
     /// The stanzas that its client has not acknowledged, if it uses stream management (XEP-0198).
     unacked_queue: Option<VecDeque<Arc<Envelope>>>,
@@ -70,9 +70,9 @@ pub(super) struct Session {
     is_detached: bool,
     closed: Option<StreamCondition>,
     /// The term of the leader to which the session was announced, until that leader answers.
-    announced: Option<Term>,
+    announced_term: Option<Term>,
     /// The number of duplicate frames received.
-    pub(super) repeated: u64,
+    pub(super) duplicate_count: u64,
 }
 
 impl Session {
@@ -83,14 +83,14 @@ impl Session {
             window: VecDeque::new(),
             accepted: 0,
             received: 0,
-            entries: ReceivedMessages::default(),
-            marks: HighWaterMarks::default(),
+            received_messages: ReceivedMessages::default(),
+            high_water_marks: HighWaterMarks::default(),
             inbox: VecDeque::new(),
             unacked_queue: None,
             is_detached: false,
             closed: None,
-            announced: None,
-            repeated: 0,
+            announced_term: None,
+            duplicate_count: 0,
         }
     }
 
@@ -115,7 +115,7 @@ impl Manager {
         let (frames_sender, frames) = mpsc::channel(1024);
         Self {
             name: ManagerName { name: name.into(), incarnation },
-            wires: world.network.clone(),
+            network: world.network.clone(),
             links: HashMap::new(),
             frames,
             frames_sender,
@@ -142,7 +142,7 @@ impl Manager {
             if self.links.contains_key(router) {
                 continue;
             }
-            let Ok(mut link) = self.wires.attach(&self.name.name, router) else { continue };
+            let Ok(mut link) = self.network.attach(&self.name.name, router) else { continue };
             let hello = ToRouter::Hello { manager: self.name.clone(), version: VERSION };
             link.sender.try_send(hello).expect("a new link has capacity");
             self.links.insert(router, link.sender);
@@ -277,8 +277,8 @@ impl Manager {
     }
 
     /// Processes frames until none has arrived for `idle_time`.
-    pub(super) async fn process_frames_until_idle(&mut self, quiet: Duration) {
-        while tokio::time::timeout(quiet, self.process_frame()).await.is_ok() {}
+    pub(super) async fn process_frames_until_idle(&mut self, idle_time: Duration) {
+        while tokio::time::timeout(idle_time, self.process_frame()).await.is_ok() {}
     }
 
     /// Binds a resource on a new stream.
@@ -370,7 +370,7 @@ impl Manager {
         self.streams += 1;
         let stream = StreamId(self.streams);
         let account = account.clone();
-        let ask = |request| {
+        let resume_frame = |request| {
             let account = account.clone();
             ToRouter::Resume {
                 login: Default::default(),
@@ -383,7 +383,7 @@ impl Manager {
                 stream,
             }
         };
-        let reply = self.request(&account.clone(), ask).await;
+        let reply = self.request(&account.clone(), resume_frame).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };
         let resumed = result?;
         let id = resumed.bound.session;
@@ -398,8 +398,8 @@ impl Manager {
         let mut session = Session::new(resumed.bound.clone(), StreamId(self.streams));
         session.accepted = resumed.accepted.0;
         session.received = resumed.delivered.0;
-        session.entries = resumed.received_messages.clone();
-        session.marks = resumed.high_water_marks.clone();
+        session.received_messages = resumed.received_messages.clone();
+        session.high_water_marks = resumed.high_water_marks.clone();
         session.unacked_queue = Some(VecDeque::new());
         self.sessions.insert(resumed.bound.session, session);
     }
@@ -435,8 +435,8 @@ impl Manager {
 
     /// Sends the withheld receipts, and later ones at once.
     pub(super) fn release_receipts(&mut self) {
-        for (router, taken) in self.withheld_receipts.take().unwrap_or_default() {
-            self.send_to_router(router, taken);
+        for (router, receipt) in self.withheld_receipts.take().unwrap_or_default() {
+            self.send_to_router(router, receipt);
         }
     }
 
@@ -469,7 +469,7 @@ impl Manager {
         session.window.push_back(event.clone());
         let sequence = Sequence(session.accepted + session.window.len() as u64);
         let epoch = session.bound.epoch;
-        if session.announced.is_none() {
+        if session.announced_term.is_none() {
             self.send(id.shard, ToRouter::Inbound { session: id, epoch, sequence, event });
         }
     }
@@ -541,8 +541,8 @@ impl Manager {
     /// Asserts that the session receives nothing more.
     pub(super) async fn assert_no_stanzas(&mut self, id: SessionId) {
         self.process_frames_until_idle(Duration::from_secs(2)).await;
-        let left: Vec<String> = self.sessions[&id].inbox.iter().map(to_xml).collect();
-        assert!(left.is_empty(), "{}: received unexpected stanzas: {left:?}", self.jid(id));
+        let remaining: Vec<String> = self.sessions[&id].inbox.iter().map(to_xml).collect();
+        assert!(remaining.is_empty(), "{}: received unexpected stanzas: {remaining:?}", self.jid(id));
     }
 
     /// Takes the stanzas that the session has received so far.

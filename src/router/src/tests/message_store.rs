@@ -25,8 +25,8 @@ fn stored_count(world: &World, account: &BareJid) -> usize {
 async fn a_message_is_accepted_when_it_is_durable() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_at(ROUTER_NAMES[0]).await;
-    let recipient = world.account_at(ROUTER_NAMES[1]).await;
+    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
     let other = manager.bind_as(&sender, None).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
@@ -115,8 +115,8 @@ async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let led = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
-    manager.process_frames_during("another leader", hand_over_shard(verona.node(), &led)).await;
+    let shard_leader = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
+    manager.process_frames_during("another leader", hand_over_shard(verona.node(), &shard_leader)).await;
     ids[10..20].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     // Longer than the timeout for ending a leadership.
     manager.process_frames_until_idle(std::time::Duration::from_secs(7)).await;
@@ -138,14 +138,14 @@ async fn pending_writes_are_not_reordered_when_their_router_regains_leadership()
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
     let verona = world.router(ROUTER_NAMES[0]);
-    let led = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
-    manager.process_frames_during("another leader", hand_over_shard(verona.node(), &led)).await;
+    let shard_leader = verona.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
+    manager.process_frames_during("another leader", hand_over_shard(verona.node(), &shard_leader)).await;
     let other = manager.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
-    let led = world.router(other).active_shard_leader(shard(&recipient)).expect("the router leads the shard");
+    let shard_leader = world.router(other).active_shard_leader(shard(&recipient)).expect("the router leads the shard");
     manager
         .process_frames_during(
             "the first leader",
-            led.state.group.transfer_leadership(verona.node(), std::future::ready(())),
+            shard_leader.state.group.transfer_leadership(verona.node(), std::future::ready(())),
         )
         .await
         .expect("the first router leads again");
@@ -221,7 +221,7 @@ async fn bug_after_storing_a_message_affects_no_other_event() {
 async fn expired_archive_messages_are_pruned() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sender, recipient) = (world.account_at(ROUTER_NAMES[0]).await, world.account_at(ROUTER_NAMES[1]).await);
+    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     for number in 1..=1_234 {
         world.store_message(&recipient, number).await;
     }

@@ -56,7 +56,7 @@ impl Hook<Timer> for Recorder {
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
     let world = World::with_modules(vec![Arc::new(Recorder)]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_at(ROUTER_NAMES[0]).await;
+    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
     let (phone, desktop) =
         (manager.bind_available(&juliet, "phone").await, manager.bind_available(&juliet, "desktop").await);
     let is_report = |stanza: &Envelope| stanza.kind == StanzaType::Message(MessageType::Headline);

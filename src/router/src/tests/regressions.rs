@@ -36,7 +36,7 @@ impl RoomFixture {
         let world =
             World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let accounts = world.accounts_at(ROUTER_NAMES[0]).await;
+        let accounts = world.accounts_led_by(ROUTER_NAMES[0]).await;
         let (owner, guest) =
             (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
         let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
@@ -90,8 +90,8 @@ async fn retransmitted_join_is_answered_again() {
     for flags in [Flags::default(), Flags::MAYBE_APPLIED] {
         fixture.forward_guest_presence(10, PresenceType::Available, flags).await;
 
-        let shown: Vec<_> = fixture.manager.take_inbox(fixture.guest).iter().map(to_xml).collect();
-        assert!(shown.last().is_some_and(|it| it.contains("<subject")), "no subject in {shown:?}");
+        let received: Vec<_> = fixture.manager.take_inbox(fixture.guest).iter().map(to_xml).collect();
+        assert!(received.last().is_some_and(|it| it.contains("<subject")), "no subject in {received:?}");
     }
 }
 
@@ -106,7 +106,7 @@ async fn retransmitted_leave_of_a_removed_occupant_is_broadcast() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stale_join_after_a_leave_that_waited_for_the_archive_leaves_no_ghost() {
+async fn stale_join_does_not_undo_a_leave_delayed_by_the_archive() {
     let mut fixture = RoomFixture::new().await;
     fixture.forward_guest_presence(9, PresenceType::Available, Flags::default()).await;
     fixture.world.store.hold();
@@ -125,7 +125,7 @@ async fn stale_join_after_a_leave_that_waited_for_the_archive_leaves_no_ghost() 
 async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
     let world = World::with_modules(Vec::new()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.bind_available(&world.account_at(ROUTER_NAMES[0]).await, "pc").await;
+    let session = manager.bind_available(&world.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
     manager.wait_all_accepted(session).await;
     // The write ends after the link is cut.
     world.store.set_latency(|| tokio::time::sleep(Duration::from_millis(140)));

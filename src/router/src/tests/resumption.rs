@@ -36,8 +36,8 @@ impl ResumptionFixture {
         let world = World::three_routers().await;
         let mut first = Manager::attach(&world, "cm-1").await;
         let mut second = Manager::attach(&world, "cm-2").await;
-        let juliet = world.account_at(ROUTER_NAMES[0]).await;
-        let romeo = world.account_at(ROUTER_NAMES[1]).await;
+        let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
+        let romeo = world.account_led_by(ROUTER_NAMES[1]).await;
         world.subscribe_mutually(&juliet, &romeo).await;
         let contact = second.bind_available(&romeo, "orchard").await;
         let session = first.bind_available(&juliet, "balcony").await;
@@ -148,8 +148,8 @@ async fn later_of_two_concurrent_resumptions_wins() {
 }
 
 fn session_count(router: &Arc<crate::Router>, account: &BareJid) -> usize {
-    let leading = router.active_shard_leader(shard(account)).expect("the router leads the shard");
-    leading.state.read(|state| state.records(account).count())
+    let shard_leader = router.active_shard_leader(shard(account)).expect("the router leads the shard");
+    shard_leader.state.read(|state| state.records(account).count())
 }
 
 /// Waits until a stream has asked the shard's leader to resume a session.
@@ -261,12 +261,12 @@ async fn session_cannot_be_resumed_without_its_secret() {
     ] {
         assert_eq!(it.second.resume(&account, number, digest, 0).await.err(), Some(NOT_FOUND), "{account}");
     }
-    assert_eq!(refusals(&it.world, "unknown"), 3);
+    assert_eq!(refusal_count(&it.world, "unknown"), 3);
     it.send_to_juliet(&["still here"]).await;
 }
 
 /// The sum over all routers of the resumptions refused for this reason.
-fn refusals(world: &World, reason: &str) -> u64 {
+fn refusal_count(world: &World, reason: &str) -> u64 {
     let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
     ROUTER_NAMES[..3].iter().for_each(|name| world.router(name).metrics.register(&mut registry));
     prometheus_client::encoding::text::encode(&mut text, &registry).expect("metrics can be encoded");
@@ -284,9 +284,9 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
         it.first.send_xml(it.session, &chat(&it.juliet, "unfinished"));
         for _ in 0..handovers {
             let name = it.world.leader(shard).expect("a leader");
-            let leading = it.world.router(name).active_shard_leader(shard).expect("the leader");
+            let shard_leader = it.world.router(name).active_shard_leader(shard).expect("the leader");
             it.second
-                .process_frames_during("the shard is handed over", hand_over_shard(leading.router.node(), &leading))
+                .process_frames_during("the shard is handed over", hand_over_shard(shard_leader.router.node(), &shard_leader))
                 .await;
             it.second.wait_for_new_leader(shard, name).await;
         }
@@ -297,7 +297,7 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
         assert_eq!(it.second.next_ids(session, 3).await, ["3", "to herself", "unfinished"]);
         it.second.assert_no_stanzas(session).await;
         it.second.assert_no_stanzas(it.contact).await;
-        assert_eq!(refusals(&it.world, "state_lost"), 0);
+        assert_eq!(refusal_count(&it.world, "state_lost"), 0);
     }
 }
 

@@ -37,37 +37,37 @@ impl RoomFixture {
         let world = World::with_modules(modules).await;
         let managers = [Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await];
         let jid = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
-        let is_at_verona = |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(ROUTER_NAMES[0]);
-        let room = (0..1000).map(jid).find(is_at_verona).expect("Verona leads a shard");
+        let is_led_by_first_router = |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(ROUTER_NAMES[0]);
+        let room = (0..1000).map(jid).find(is_led_by_first_router).expect("Verona leads a shard");
         let mut fixture = Self { world, room, managers, occupants: Vec::new() };
         for name in ROUTER_NAMES {
-            for account in fixture.world.accounts_at(name).await {
+            for account in fixture.world.accounts_led_by(name).await {
                 fixture.join_room(&account).await;
             }
         }
         // Until all managers have been notified of a join, the next leader would process it again.
-        fixture.settle().await;
+        fixture.process_frames_until_idle().await;
         fixture
     }
 
     async fn join_room(&mut self, account: &BareJid) {
-        let at = self.occupants.len() % 2;
-        let manager = &mut self.managers[at];
+        let manager_index = self.occupants.len() % 2;
+        let manager = &mut self.managers[manager_index];
         let session = manager.bind_available(account, "phone").await;
         join_room(manager, session, &self.room).await;
         if self.occupants.is_empty() {
             configure(manager, session, &self.room, "").await;
         }
-        self.occupants.push((at, session, 0));
+        self.occupants.push((manager_index, session, 0));
     }
 
     /// Makes every occupant send `count` messages.
     fn send_from_all(&mut self, count: usize) {
         for _ in 0..count {
-            for (number, (at, session, sent)) in self.occupants.iter_mut().enumerate() {
+            for (number, (manager_index, session, sent)) in self.occupants.iter_mut().enumerate() {
                 let (room, id) = (&self.room, format!("{number}-{sent}"));
                 let xml = format!("<message type='groupchat' id='{id}' to='{room}'><body>!</body></message>");
-                self.managers[*at].send_xml(*session, &xml);
+                self.managers[*manager_index].send_xml(*session, &xml);
                 *sent += 1;
             }
         }
@@ -75,23 +75,23 @@ impl RoomFixture {
 
     /// Changes an occupant's presence.
     fn set_show(&mut self, occupant: usize, show: &str) {
-        let (at, session, _) = self.occupants[occupant];
+        let (manager_index, session, _) = self.occupants[occupant];
         let presence = format!("<presence to='{}'><show>{show}</show></presence>", self.occupant_jid(occupant));
-        self.managers[at].send_xml(session, &presence);
+        self.managers[manager_index].send_xml(session, &presence);
     }
 
     /// The occupant's JID in the room.
     fn occupant_jid(&self, occupant: usize) -> FullJid {
-        let (at, session, _) = self.occupants[occupant];
-        let nick = self.managers[at].jid(session).local().expect("a localpart");
+        let (manager_index, session, _) = self.occupants[occupant];
+        let nick = self.managers[manager_index].jid(session).local().expect("a localpart");
         self.room.with_resource(nick).expect("a nick")
     }
 
     /// Lets both managers receive frames until the links are quiet.
-    async fn settle(&mut self) {
+    async fn process_frames_until_idle(&mut self) {
         let [one, other] = &mut self.managers;
-        let quiet = Duration::from_secs(2);
-        tokio::join!(one.process_frames_until_idle(quiet), other.process_frames_until_idle(quiet));
+        let idle_time = Duration::from_secs(2);
+        tokio::join!(one.process_frames_until_idle(idle_time), other.process_frames_until_idle(idle_time));
     }
 
     /// The number of fan-out copies sent over links in the whole cluster.
@@ -107,10 +107,10 @@ impl RoomFixture {
     }
 
     /// Asserts that every occupant's latest presence from `occupant` contains `show`.
-    fn assert_all_see(&mut self, occupant: usize, show: &str) {
+    fn assert_all_received_presence(&mut self, occupant: usize, show: &str) {
         let occupant_jid = self.occupant_jid(occupant);
-        for (at, session, _) in &self.occupants {
-            let inbox = self.managers[*at].take_inbox(*session);
+        for (manager_index, session, _) in &self.occupants {
+            let inbox = self.managers[*manager_index].take_inbox(*session);
             let of_occupant = |it: &&Envelope| it.from.as_ref().is_some_and(|from| *from == *occupant_jid);
             let last = inbox.iter().rfind(of_occupant).map(to_xml).expect("the occupant's presence has arrived");
             assert!(last.contains(show), "{last}");
@@ -118,7 +118,7 @@ impl RoomFixture {
     }
 
     fn unaccepted(&self) -> usize {
-        self.occupants.iter().map(|(at, session, _)| self.managers[*at].unaccepted(*session)).sum()
+        self.occupants.iter().map(|(manager_index, session, _)| self.managers[*manager_index].unaccepted(*session)).sum()
     }
 
     /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
@@ -126,15 +126,15 @@ impl RoomFixture {
     async fn assert_delivered(mut self) {
         eventually("everything is accepted", async {
             while self.unaccepted() > 0 {
-                self.settle().await;
+                self.process_frames_until_idle().await;
             }
         })
         .await;
-        self.settle().await;
+        self.process_frames_until_idle().await;
         let mut first: Option<Vec<String>> = None;
-        for (at, session, _) in &self.occupants {
+        for (manager_index, session, _) in &self.occupants {
             let mut received = Vec::new();
-            for stanza in self.managers[*at].take_inbox(*session) {
+            for stanza in self.managers[*manager_index].take_inbox(*session) {
                 assert!(!is_unavailable(&stanza), "{}", to_xml(&stanza));
                 if matches!(stanza.kind, StanzaType::Message(_)) {
                     received.push(stanza.id.as_deref().unwrap_or_default().to_owned());
@@ -206,11 +206,11 @@ async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
     let mut fixture = RoomFixture::new().await;
     let leader = |shard| fixture.world.leader(shard);
     let at_padua = fixture.occupants.iter().filter(|(_, session, _)| leader(session.shard) == Some(ROUTER_NAMES[1]));
-    for (at, session, _) in at_padua {
-        fixture.managers[*at].learn_next_term(session.shard);
+    for (manager_index, session, _) in at_padua {
+        fixture.managers[*manager_index].learn_next_term(session.shard);
     }
     fixture.send_from_all(2);
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.kill(ROUTER_NAMES[1]);
     fixture.assert_delivered().await;
 }
@@ -221,7 +221,7 @@ async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader
     let mut fixture = RoomFixture::new().await;
     fixture.world.network.partition("cm-1");
     fixture.send_from_all(2);
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.kill(ROUTER_NAMES[1]);
     fixture.world.network.heal("cm-1");
     fixture.assert_delivered().await;
@@ -231,22 +231,22 @@ async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader
 #[tokio::test(start_paused = true)]
 async fn room_messages_wait_for_leaderless_occupant_shards() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     let padua = fixture.world.router(ROUTER_NAMES[1]);
     let leaderships = padua.all_shard_leaders();
-    leaderships.iter().for_each(|leading| set_active(&padua, leading, false));
+    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, false));
     // Verona leads the first occupant's shard, as it does the room's.
-    let (at, session, sent) = &mut fixture.occupants[0];
+    let (manager_index, session, sent) = &mut fixture.occupants[0];
     let xml = format!("<message type='groupchat' id='0-{sent}' to='{}'><body>!</body></message>", fixture.room);
-    fixture.managers[*at].send_xml(*session, &xml);
+    fixture.managers[*manager_index].send_xml(*session, &xml);
     *sent += 1;
     eventually("the sender's message is accepted", async {
         while fixture.unaccepted() > 0 {
-            fixture.settle().await;
+            fixture.process_frames_until_idle().await;
         }
     })
     .await;
-    leaderships.iter().for_each(|leading| set_active(&padua, leading, true));
+    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, true));
     fixture.assert_delivered().await;
 }
 
@@ -254,60 +254,60 @@ async fn room_messages_wait_for_leaderless_occupant_shards() {
 #[tokio::test(start_paused = true)]
 async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     // Verona cannot deliver to the occupants on Padua.
     let padua = fixture.world.router(ROUTER_NAMES[1]);
     let leaderships = padua.all_shard_leaders();
-    leaderships.iter().for_each(|leading| set_active(&padua, leading, false));
+    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, false));
     fixture.set_show(0, "away");
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.network.partition(ROUTER_NAMES[0]);
-    leaderships.iter().for_each(|leading| set_active(&padua, leading, true));
+    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, true));
     fixture.set_show(0, "dnd");
     eventually("the next leader broadcasts the presence", async {
         while fixture.unaccepted() > 0 {
-            fixture.settle().await;
+            fixture.process_frames_until_idle().await;
         }
     })
     .await;
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.network.heal(ROUTER_NAMES[0]);
-    fixture.settle().await;
-    fixture.assert_all_see(0, "dnd");
+    fixture.process_frames_until_idle().await;
+    fixture.assert_all_received_presence(0, "dnd");
 }
 
 /// P5: presence updates that a leader has not yet delivered to its occupants survive the end of its leadership.
 #[tokio::test(start_paused = true)]
 async fn undelivered_occupant_presence_survives_a_leader_change() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.network.partition("cm-1");
     fixture.set_show(1, "away");
     fixture.managers[1].process_frames_until_idle(Duration::from_millis(200)).await;
     hand_over(&fixture.world.router(ROUTER_NAMES[1])).await;
     fixture.world.network.heal("cm-1");
-    fixture.settle().await;
-    fixture.assert_all_see(1, "away");
+    fixture.process_frames_until_idle().await;
+    fixture.assert_all_received_presence(1, "away");
 }
 
 /// The number of copies per link does not depend on the number of shards, occupants or concurrent messages.
 #[tokio::test(start_paused = true)]
 async fn room_message_crosses_each_link_once() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
     // managers.
     let leader = |shard| fixture.world.leader(shard).expect("every shard has a leader");
-    let links: HashSet<_> = fixture.occupants.iter().map(|(at, session, _)| (leader(session.shard), *at)).collect();
+    let links: HashSet<_> = fixture.occupants.iter().map(|(manager_index, session, _)| (leader(session.shard), *manager_index)).collect();
     let mut routers: HashSet<_> = links.iter().map(|(router, _)| *router).collect();
     routers.remove(leader(shard(&fixture.room)));
     let link_count = routers.len() as u64 + links.len() as u64;
     for messages in [1, 3] {
         let before = fixture.fan_out_copies();
-        let (at, session, _) = fixture.occupants[0];
+        let (manager_index, session, _) = fixture.occupants[0];
         let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room);
-        (0..messages).for_each(|_| fixture.managers[at].send_xml(session, &message));
-        fixture.settle().await;
+        (0..messages).for_each(|_| fixture.managers[manager_index].send_xml(session, &message));
+        fixture.process_frames_until_idle().await;
         // Copies are counted by the stanza's memory address, so two stanzas may be counted as one.
         let fan_out_copies = fixture.fan_out_copies() - before;
         assert!(
@@ -338,7 +338,7 @@ async fn expired_room_archive_messages_are_pruned() {
 async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
     let world = World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.bind_available(&world.account_at(ROUTER_NAMES[0]).await, "phone").await;
+    let session = manager.bind_available(&world.account_led_by(ROUTER_NAMES[0]).await, "phone").await;
     let [coven, heath] = ["coven", "heath"].map(|name| BareJid::parse(&format!("{name}@rooms.example.com")));
     let (coven, heath) = (coven.expect("a JID"), heath.expect("a JID"));
     for (room, persistent) in [(&coven, 0), (&heath, 1)] {
@@ -362,7 +362,7 @@ async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
 async fn occupied_temporary_room_survives_a_leader_change() {
     let mut fixture = RoomFixture::new().await;
     // A join that is not yet complete would be processed again.
-    fixture.settle().await;
+    fixture.process_frames_until_idle().await;
     fixture.world.kill(ROUTER_NAMES[0]);
     let [one, other] = &mut fixture.managers;
     let one_minute = || tokio::time::sleep(Duration::from_secs(60));
@@ -378,20 +378,20 @@ async fn occupied_temporary_room_survives_a_leader_change() {
 #[tokio::test(start_paused = true)]
 async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
-    let account = fixture.world.account_at(ROUTER_NAMES[2]).await;
+    fixture.process_frames_until_idle().await;
+    let account = fixture.world.account_led_by(ROUTER_NAMES[2]).await;
     let mut third = Manager::attach(&fixture.world, "cm-3").await;
     let session = third.bind_available(&account, "tablet").await;
     join_room(&mut third, session, &fixture.room).await;
-    tokio::join!(fixture.settle(), third.process_frames_until_idle(Duration::from_secs(1)));
+    tokio::join!(fixture.process_frames_until_idle(), third.process_frames_until_idle(Duration::from_secs(1)));
     // From here on, the third manager reads no frames.
-    let (at, speaker, _) = fixture.occupants[2];
-    fixture.managers[at]
-        .send_xml(speaker, &format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room));
-    fixture.settle().await;
+    let (manager_index, sender, _) = fixture.occupants[2];
+    fixture.managers[manager_index]
+        .send_xml(sender, &format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room));
+    fixture.process_frames_until_idle().await;
     fixture.world.kill(ROUTER_NAMES[0]);
-    fixture.managers[at].wait_for_new_leader(shard(&fixture.room), ROUTER_NAMES[0]).await;
-    fixture.settle().await;
+    fixture.managers[manager_index].wait_for_new_leader(shard(&fixture.room), ROUTER_NAMES[0]).await;
+    fixture.process_frames_until_idle().await;
     assert_eq!(fixture.unaccepted(), 1);
 }
 
@@ -399,15 +399,15 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
 #[tokio::test(start_paused = true)]
 async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     let mut fixture = RoomFixture::new().await;
-    fixture.settle().await;
-    let (at, session, _) = fixture.occupants.pop().expect("an occupant");
-    let account = fixture.managers[at].jid(session).to_bare();
-    fixture.managers[at].enable_resumption(session, DIGEST).await;
+    fixture.process_frames_until_idle().await;
+    let (manager_index, session, _) = fixture.occupants.pop().expect("an occupant");
+    let account = fixture.managers[manager_index].jid(session).to_bare();
+    fixture.managers[manager_index].enable_resumption(session, DIGEST).await;
     let mut third = Manager::attach(&fixture.world, "cm-3").await;
     third.resume(&account, session.number, DIGEST, 0).await.expect("the session is resumable");
     third.set_drop_deliveries(true);
     fixture.send_from_all(1);
-    tokio::join!(fixture.settle(), third.process_frames_until_idle(Duration::from_secs(1)));
+    tokio::join!(fixture.process_frames_until_idle(), third.process_frames_until_idle(Duration::from_secs(1)));
 
     fixture.world.kill(ROUTER_NAMES[2]);
     third.set_drop_deliveries(false);
@@ -420,11 +420,11 @@ async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
 #[tokio::test(start_paused = true)]
 async fn lost_session_leaves_the_room() {
     let mut fixture = RoomFixture::new().await;
-    let (at, session, _) = fixture.occupants.pop().expect("an occupant");
-    let nick = fixture.managers[at].jid(session).to_bare();
-    fixture.managers[at].close_stream(session);
-    for (at, session, _) in &fixture.occupants {
-        let unavailable = fixture.managers[*at].receive_until(*session, is_unavailable).await;
+    let (manager_index, session, _) = fixture.occupants.pop().expect("an occupant");
+    let nick = fixture.managers[manager_index].jid(session).to_bare();
+    fixture.managers[manager_index].close_stream(session);
+    for (manager_index, session, _) in &fixture.occupants {
+        let unavailable = fixture.managers[*manager_index].receive_until(*session, is_unavailable).await;
         assert_eq!(unavailable.from.as_ref().and_then(|from| from.resource()), nick.local());
         let user = User::of(&unavailable.to_element().expect("XML")).expect("a room's presence");
         assert!(!user.statuses.contains(&Status::OwnPresence));

@@ -34,14 +34,14 @@ fn assert_balanced(world: &World, routers: usize) {
 }
 
 /// An account in the given shard.
-fn account_in_shard(wanted: u32) -> BareJid {
+fn account_in_shard(shard_number: u32) -> BareJid {
     let mut accounts = (0..).map(|it| BareJid::parse(&format!("user{it}@example.com")).expect("a JID"));
-    accounts.find(|account| shard(account) == ShardId(wanted)).expect("an account in that shard")
+    accounts.find(|account| shard(account) == ShardId(shard_number)).expect("an account in that shard")
 }
 
 /// P1, P2, P3, P5: rebalancing is invisible to clients.
 #[tokio::test(start_paused = true)]
-async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
+async fn stanzas_arrive_once_and_in_order_while_routers_join_and_leave() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let mut sent = 0;
@@ -54,7 +54,7 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
         world.start(name).await.expect("the router joins");
         send_next(&mut manager);
     }
-    manager.process_frames_during("the shards are rebalanced", world.settled()).await;
+    manager.process_frames_during("the shards are rebalanced", world.wait_until_settled()).await;
     assert_balanced(&world, 5);
     for name in [ROUTER_NAMES[0], EXTRA_ROUTERS[1]] {
         send_next(&mut manager);
@@ -65,7 +65,7 @@ async fn routers_come_and_go_and_every_stanza_arrives_once_and_in_order() {
         world.kill(name);
         send_next(&mut manager);
     }
-    manager.process_frames_during("the shards are rebalanced again", world.settled()).await;
+    manager.process_frames_during("the shards are rebalanced again", world.wait_until_settled()).await;
     assert_balanced(&world, 3);
     let ids: Vec<_> = (1..=sent).map(|id| id.to_string()).collect();
     assert_eq!(manager.next_ids(recipient_session, ids.len()).await, ids);
@@ -80,7 +80,7 @@ async fn router_rediscovers_a_leader_without_an_election() {
     for name in EXTRA_ROUTERS {
         world.start(name).await.expect("the router joins");
     }
-    eventually("the shards are rebalanced", world.settled()).await;
+    eventually("the shards are rebalanced", world.wait_until_settled()).await;
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = world.router(ROUTER_NAMES[0]);
@@ -89,7 +89,7 @@ async fn router_rediscovers_a_leader_without_an_election() {
     let leader = router.leader(remote_shard);
     router.forget_leader(leader.node.expect("the leader is known"));
     assert!(!world.is_settled());
-    eventually("the leader is known again", world.settled()).await;
+    eventually("the leader is known again", world.wait_until_settled()).await;
     assert_eq!(router.leader(remote_shard), leader);
 }
 
@@ -101,7 +101,7 @@ async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
     let before = world.router(ROUTER_NAMES[0]).node();
     world.kill(ROUTER_NAMES[0]);
     world.start(ROUTER_NAMES[0]).await.expect("the router joins");
-    eventually("the cluster has settled", world.settled()).await;
+    eventually("the cluster has settled", world.wait_until_settled()).await;
     let state = meta_state(&world);
     assert_eq!(state.cluster(), cluster);
     assert!(state.was_removed(before) && world.router(ROUTER_NAMES[0]).node() > before);
@@ -140,7 +140,7 @@ async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
         }
     })
     .await;
-    eventually("the cluster has settled", world.settled()).await;
+    eventually("the cluster has settled", world.wait_until_settled()).await;
     assert_balanced(&world, 2);
     let joining = tokio::time::timeout(Duration::from_secs(60), world.start(EXTRA_ROUTERS[0])).await;
     assert!(joining.is_err(), "the extra router is not admitted: {joining:?}");
@@ -153,7 +153,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     for name in EXTRA_ROUTERS {
         world.start(name).await.expect("the router joins");
     }
-    eventually("the shards are rebalanced", world.settled()).await;
+    eventually("the shards are rebalanced", world.wait_until_settled()).await;
     let before = meta_state(&world);
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
     world.subscribe_mutually(&sender, &recipient).await;
@@ -171,7 +171,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
     names.iter().for_each(|name| world.kill(name));
     manager.send_xml(sending, &chat(&recipient, "meanwhile"));
-    manager.process_frames_during("the cluster has settled", world.settled()).await;
+    manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
     let after = meta_state(&world);
     let generation = |state: &MetaState| state.placement(ShardId(0)).expect("a shard").generation;
     assert!(generation(&after) > generation(&before));
@@ -194,7 +194,7 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
     let world = World::three_routers().await;
     world.start(EXTRA_ROUTERS[0]).await.expect("the router joins");
-    eventually("the shards are rebalanced", world.settled()).await;
+    eventually("the shards are rebalanced", world.wait_until_settled()).await;
     let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
     world.subscribe_mutually(&juliet, &romeo).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
@@ -236,7 +236,7 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
         tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         world.crash(survivor);
         manager.process_frames_during("the router restarts", world.start(survivor)).await.expect("the router rejoins");
-        manager.process_frames_during("the cluster has settled", world.settled()).await;
+        manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "restarted after {delay_ms} ms");
@@ -256,7 +256,7 @@ async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
             recover_shard(&world, ShardId(0), world.router(ROUTER_NAMES[1]).node()).await;
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         }
-        manager.process_frames_during("the cluster has settled", world.settled()).await;
+        manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "recovered again after {delay_ms} ms");
@@ -286,7 +286,7 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     world.disk(name).set_sync_latency(Some(SYNC_DELAY));
     manager.process_frames_during("some time has passed", tokio::time::sleep(SLOW_FOR)).await;
     world.disk(name).set_sync_latency(None);
-    manager.process_frames_during("the cluster has settled", world.settled()).await;
+    manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
     // Longer than the timeout for unannounced sessions.
     manager.process_frames_until_idle(Duration::from_secs(45)).await;
     assert_eq!(manager.close_condition(recipient_session), None);

@@ -55,7 +55,7 @@ async fn wait_for_unavailable(manager: &mut Manager, session: SessionId, sender:
 async fn request_that_needs_a_commit_waits_for_quorum() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_at(VERONA).await;
+    let account = world.account_led_by(VERONA).await;
     let session = manager.bind_as(&account, None).await;
     ROUTER_NAMES[1..].iter().for_each(|name| world.network.partition(name));
     manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
@@ -150,7 +150,7 @@ async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
 fn first_frame_guard(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
     let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
     assert_eq!(leader.delivery.register_frame(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
-    AckGuard::of_session(leader, frame, Trace::NONE)
+    AckGuard::for_session(leader, frame, Trace::NONE)
 }
 
 /// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
@@ -198,7 +198,7 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let accounts = world.accounts_at(VERONA).await;
+    let accounts = world.accounts_led_by(VERONA).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let verona = world.router(VERONA);
     let leaders = [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
@@ -238,12 +238,12 @@ async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
-    let record = leading.state.read(|state| state.all().next().cloned()).expect("the session is bound");
+    let shard_leader = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
+    let record = shard_leader.state.read(|state| state.all_records().next().cloned()).expect("the session is bound");
     let key = record.session.key;
-    let swept =
+    let sweep_event =
         Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, reported_by: None };
-    assert!(leading.submit(&juliet(), swept).is_ok());
+    assert!(shard_leader.submit(&juliet(), sweep_event).is_ok());
     manager.send_xml(session, &chat(&juliet(), "to-myself"));
     manager.receive_until(session, |stanza| stanza.id.as_deref() == Some("to-myself")).await;
 }
@@ -310,12 +310,12 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let contact = manager.bind_available(&romeo(), "orchard").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
-    leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
+    shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
     manager.assert_no_stanzas(contact).await;
-    assert_eq!(leading.state.read(|state| state.all_departed().count()), 0, "the ended session is then removed from the state");
+    assert_eq!(shard_leader.state.read(|state| state.all_departed().count()), 0, "the ended session is then removed from the state");
 }
 
 /// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices the first end. The
@@ -334,9 +334,9 @@ async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session(
         manager.receive_until(device, is_message).await;
     }
     let laptop = manager.bind_available(&juliet(), "laptop").await;
-    let leading = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: devices[0].number, epoch: 1 };
-    leading.state.group.propose(Command::End { key }.encode()).await.expect("applied");
+    shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     manager.close_stream(devices[1]);
     manager.receive_until(laptop, is_message).await;
     manager.assert_only_presence(laptop).await;
@@ -349,7 +349,7 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let leading = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
     let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_holders)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
@@ -359,8 +359,8 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
             other_holders,
         }
     });
-    let ended = leading.state.session(key).expect("the session is bound");
-    leading.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });
+    let ended = shard_leader.state.session(key).expect("the session is bound");
+    shard_leader.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });
     let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
     assert_eq!(manager.receive_until(session, is_message).await.id.as_deref(), Some("its own"));
     manager.assert_only_presence(session).await;

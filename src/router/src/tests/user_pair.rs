@@ -22,7 +22,7 @@ impl UserPair {
     pub(super) async fn on_one_manager(sender: &str, recipient: &str) -> Self {
         let world = World::three_routers().await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_at(sender).await, world.account_at(recipient).await);
+        let (sender, recipient) = (world.account_led_by(sender).await, world.account_led_by(recipient).await);
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = manager.bind_available(&recipient, "phone").await;
         Self { world, manager, sender, sender_session, recipient, recipient_session }
@@ -32,7 +32,7 @@ impl UserPair {
     pub(super) async fn on_one_router(router: &str) -> Self {
         let world = World::three_routers().await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let mut accounts = world.accounts_at(router).await;
+        let mut accounts = world.accounts_led_by(router).await;
         let (recipient, sender) = (accounts.pop().expect("a second account"), accounts.swap_remove(0));
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = manager.bind_available(&recipient, "phone").await;
@@ -44,7 +44,7 @@ impl UserPair {
         let world = World::three_routers().await;
         let mut manager = Manager::attach(&world, "cm-1").await;
         let mut second = Manager::attach(&world, "cm-2").await;
-        let (sender, recipient) = (world.account_at(sender).await, world.account_at(recipient).await);
+        let (sender, recipient) = (world.account_led_by(sender).await, world.account_led_by(recipient).await);
         let sender_session = manager.bind_as(&sender, None).await;
         let recipient_session = second.bind_available(&recipient, "phone").await;
         second.wait_all_accepted(recipient_session).await;

@@ -33,8 +33,8 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
 use super::module::TestModule;
-use super::simulation::epochs::Epochs;
-use super::simulation::members::AckedEntries;
+use super::simulation::epochs::EpochRewriter;
+use super::simulation::log_durability::AckedEntries;
 use crate::cluster::join::{JoinError, join};
 use crate::cluster::placer;
 use crate::cluster::shards::hand_over;
@@ -86,7 +86,7 @@ pub(super) struct Network {
     /// Per node, the token that ends its links when it is partitioned.
     link_tokens: Mutex<HashMap<String, CancellationToken>>,
     /// Set to plant the bug `EpochNotChecked`: frames from old session epochs then look like current ones.
-    pub(super) epochs: OnceLock<Arc<Epochs>>,
+    pub(super) epochs: OnceLock<Arc<EpochRewriter>>,
     /// The Raft entries that routers have acked to each other.
     pub(super) acked_entries: AckedEntries,
     /// Returns the delay for a frame, which also holds up the frames after it. There is no delay if unset.
@@ -128,12 +128,12 @@ impl Network {
 
     /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC requests and responses
     /// are lost.
-    pub(super) fn mute(&self, name: &str) {
+    pub(super) fn drop_outgoing(&self, name: &str) {
         self.muted.lock().insert(name.to_owned());
     }
 
     /// Ends the one-way partition started by `drop_outgoing`.
-    pub(super) fn unmute(&self, name: &str) {
+    pub(super) fn restore_outgoing(&self, name: &str) {
         self.muted.lock().remove(name);
     }
 
@@ -141,7 +141,7 @@ impl Network {
         self.muted.lock().contains(name)
     }
 
-    pub(super) fn reach(&self, from: &str, to: &str) -> Result<Node, LinkError> {
+    pub(super) fn reachable_node(&self, from: &str, to: &str) -> Result<Node, LinkError> {
         let partitioned = self.partitioned.lock();
         let is_reachable = !partitioned.contains(from) && !partitioned.contains(to) && !self.is_muted(from);
         let node = self.nodes.lock().get(to).cloned();
@@ -201,7 +201,7 @@ impl Network {
 
     /// Opens a link from a connection manager to a router.
     pub(super) fn attach(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
-        let node = self.reach(manager, router)?;
+        let node = self.reachable_node(manager, router)?;
         let (near, far) = self.link(manager, router);
         let far = match self.epochs.get() {
             Some(epochs) => epochs.wrap_link(far, &self.tasks),
@@ -213,7 +213,7 @@ impl Network {
 
     /// Opens a forwarding link for a router that the test simulates.
     pub(super) fn forward(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
-        let node = self.reach(from, to)?;
+        let node = self.reachable_node(from, to)?;
         let (near, far) = self.link(from, to);
         ForwardAcceptor::accept(&Acceptor(node.router), far, None);
         Ok(near)
@@ -228,20 +228,20 @@ struct RouterDialer {
 }
 
 impl RouterDialer {
-    fn reach(&self, address: &str) -> Result<Node, LinkError> {
+    fn reachable_node(&self, address: &str) -> Result<Node, LinkError> {
         if self.killed.is_cancelled() {
             return Err(LinkError::Unreachable { address: address.to_owned(), reason: "dead".into() });
         }
-        self.network.reach(&self.from, address)
+        self.network.reachable_node(&self.from, address)
     }
 
     fn raft(&self, to: &RouterInfo) -> Result<RaftHost, LinkError> {
-        Ok(self.reach(&to.address)?.raft)
+        Ok(self.reachable_node(&to.address)?.raft)
     }
 
     /// Checks whether a response can get back. The request may have taken effect even if it cannot.
     fn check_reply_path(&self, from: &RouterInfo) -> Result<(), LinkError> {
-        self.reach(&from.address)?;
+        self.reachable_node(&from.address)?;
         match self.network.is_muted(&from.address) {
             true => Err(LinkError::Unreachable { address: from.address.to_string(), reason: "mute".into() }),
             false => Ok(()),
@@ -249,7 +249,7 @@ impl RouterDialer {
     }
 
     fn acceptor(&self, address: &str) -> Result<Acceptor, LinkError> {
-        Ok(Acceptor(self.reach(address)?.router))
+        Ok(Acceptor(self.reachable_node(address)?.router))
     }
 }
 
@@ -283,7 +283,7 @@ impl RaftDialer for RouterDialer {
 #[async_trait]
 impl ForwardDialer for RouterDialer {
     async fn forward(&self, router: &RouterInfo) -> Result<ForwardLink, LinkError> {
-        self.reach(&router.address)?;
+        self.reachable_node(&router.address)?;
         self.network.forward(&self.from, &router.address)
     }
 }
@@ -353,7 +353,7 @@ pub(super) struct World {
     /// The names of all routers ever started.
     names: Mutex<Vec<&'static str>>,
     /// The addresses that each router is configured to join. Empty for a single-router cluster.
-    join: Vec<String>,
+    join_addresses: Vec<String>,
     /// The routers' disks by name, if they have disks.
     disks: Option<HashMap<&'static str, DiskImage>>,
     /// The inconsistencies that replicas have found in their own data.
@@ -394,7 +394,7 @@ impl World {
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
             module,
             names: Mutex::default(),
-            join: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
+            join_addresses: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
             disks: have_disks.then(|| {
                 ROUTER_NAMES
                     .into_iter()
@@ -408,7 +408,7 @@ impl World {
         let joining = names.iter().map(|name| world.start(name));
         let joined: Result<Vec<()>, _> = futures_util::future::join_all(joining).await.into_iter().collect();
         joined.expect("all routers join");
-        eventually("the cluster has settled", world.settled()).await;
+        eventually("the cluster has settled", world.wait_until_settled()).await;
         world
     }
 
@@ -419,7 +419,7 @@ impl World {
     }
 
     /// Waits until the cluster has settled.
-    pub(super) async fn settled(&self) {
+    pub(super) async fn wait_until_settled(&self) {
         while !self.is_settled() {
             // Time is paused, and advances when all tasks are idle.
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -438,10 +438,10 @@ impl World {
         let live_nodes: Vec<_> = self.live_routers().iter().map(|router| router.node()).collect();
         let Some(meta) = router.meta() else { return false };
         let state = meta.read(|machine| machine.0.clone());
-        let situation = placer::planner_input(router, &state, |node| !live_nodes.contains(&node));
+        let planner_input = placer::planner_input(router, &state, |node| !live_nodes.contains(&node));
         let all_joined = live_nodes.iter().all(|node| state.router(*node).is_some());
         let none_leaving = state.entries().all(|entry| state.is_staying(entry.info.node));
-        all_joined && none_leaving && plan::count_unsettled_shards(&situation) == 0
+        all_joined && none_leaving && plan::count_unsettled_shards(&planner_input) == 0
     }
 
     /// The names of all routers ever started, in order, except [`TEMPORARY_ROUTER`].
@@ -476,7 +476,7 @@ impl World {
             config: RouterConfig {
                 name: name.to_owned(),
                 address: name.to_owned(),
-                join: self.join.clone(),
+                join: self.join_addresses.clone(),
                 zone: String::new(),
                 shards: SHARDS,
                 log: LogLocation::Memory,
@@ -537,7 +537,7 @@ impl World {
 
     /// Kills a router and discards its uncommitted writes to the store.
     pub(super) fn crash(&self, name: &str) {
-        let fences: Vec<_> = self.router(name).all_shard_leaders().iter().map(|led| led.state.fence).collect();
+        let fences: Vec<_> = self.router(name).all_shard_leaders().iter().map(|shard_leader| shard_leader.state.fence).collect();
         self.kill(name);
         self.store.discard_held_writes(|fence| fences.contains(&fence));
     }
@@ -560,11 +560,11 @@ impl World {
     pub(super) fn active_leaders(&self, shard: ShardId) -> Vec<(&'static str, Term)> {
         let leads = |name: &&'static str| {
             let node = self.node(name);
-            let leading = node
+            let shard_leader = node
                 .router
                 .active_shard_leader(shard)
                 .filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
-            Some((*name, leading.state.term()))
+            Some((*name, shard_leader.state.term()))
         };
         self.names.lock().iter().filter_map(leads).collect()
     }
@@ -578,12 +578,12 @@ impl World {
     }
 
     /// An account whose shard this router leads.
-    pub(super) async fn account_at(&self, router: &str) -> BareJid {
-        self.accounts_at(router).await.remove(0)
+    pub(super) async fn account_led_by(&self, router: &str) -> BareJid {
+        self.accounts_led_by(router).await.remove(0)
     }
 
     /// Two accounts of different shards that this router leads.
-    pub(super) async fn accounts_at(&self, router: &str) -> Vec<BareJid> {
+    pub(super) async fn accounts_led_by(&self, router: &str) -> Vec<BareJid> {
         let jid = |number: u32| BareJid::parse(&format!("user{number}@{HOST}")).expect("a JID");
         let mut shards = HashSet::new();
         let mut found = Vec::new();

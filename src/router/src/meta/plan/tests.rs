@@ -13,19 +13,19 @@ struct ModelCluster {
 impl ModelCluster {
     /// A newly bootstrapped cluster: one router that holds and leads every shard.
     fn bootstrapped(shards: usize, seed: u64) -> Self {
-        let placed = ShardReplicas { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
-        let view = ClusterView { members: Vec::new(), shards: vec![placed; shards] };
+        let replicas = ShardReplicas { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
+        let view = ClusterView { members: Vec::new(), shards: vec![replicas; shards] };
         let mut cluster = Self { view, seed, last_node: 0, moves: 0 };
         cluster.join("");
         cluster
     }
 
     /// Returns a pseudo-random number less than `below` (xorshift), so that the same seed gives the same run.
-    fn random_below(&mut self, below: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         self.seed ^= self.seed << 13;
         self.seed ^= self.seed >> 7;
         self.seed ^= self.seed << 17;
-        (self.seed % below as u64) as usize
+        (self.seed % bound as u64) as usize
     }
 
     fn join(&mut self, zone: &str) -> NodeId {
@@ -75,9 +75,9 @@ impl ModelCluster {
                     self.moves += 1;
                 }
                 Step::HandOver { shard, to } => {
-                    let placed = &mut self.view.shards[shard.0 as usize];
-                    assert!(placed.voters.contains(to) && placed.next.is_empty());
-                    placed.leader = Some(*to);
+                    let replicas = &mut self.view.shards[shard.0 as usize];
+                    assert!(replicas.voters.contains(to) && replicas.next.is_empty());
+                    replicas.leader = Some(*to);
                 }
             }
         }
@@ -85,16 +85,16 @@ impl ModelCluster {
     }
 
     fn check_move(&self, shard: ShardId, to: &[NodeId]) {
-        let placed = &self.view.shards[shard.0 as usize];
-        let lost = |node: &NodeId| !placed.voters.contains(node) && !self.is_reachable(*node);
-        assert!(placed.next.is_empty() || placed.next.iter().any(lost), "one change at a time: {placed:?}");
+        let replicas = &self.view.shards[shard.0 as usize];
+        let lost = |node: &NodeId| !replicas.voters.contains(node) && !self.is_reachable(*node);
+        assert!(replicas.next.is_empty() || replicas.next.iter().any(lost), "one change at a time: {replicas:?}");
         let mut unique = to.to_vec();
         unique.sort_unstable();
         unique.dedup();
         assert_eq!(unique.len(), to.len(), "a router votes once");
-        assert!(self.has_majority(&placed.voters) && self.has_majority(to), "{placed:?} → {to:?}");
-        assert!(to.len() >= REPLICAS.min(self.staying_count()).min(placed.voters.len()), "{placed:?} → {to:?}");
-        for node in to.iter().filter(|node| !placed.voters.contains(node)) {
+        assert!(self.has_majority(&replicas.voters) && self.has_majority(to), "{replicas:?} → {to:?}");
+        assert!(to.len() >= REPLICAS.min(self.staying_count()).min(replicas.voters.len()), "{replicas:?} → {to:?}");
+        for node in to.iter().filter(|node| !replicas.voters.contains(node)) {
             let member = self.view.members.iter().find(|it| it.node == *node).expect("a member");
             assert!(!member.leaving && !member.lost, "{member:?} gets a shard");
         }
@@ -102,21 +102,21 @@ impl ModelCluster {
 
     /// Completes a shard's change of voters if both the old and the new voters have a quorum.
     fn finish_move(&mut self, shard: usize) {
-        let placed = self.view.shards[shard].clone();
-        if placed.next.is_empty() || !self.has_majority(&placed.voters) || !self.has_majority(&placed.next) {
+        let replicas = self.view.shards[shard].clone();
+        if replicas.next.is_empty() || !self.has_majority(&replicas.voters) || !self.has_majority(&replicas.next) {
             return;
         }
-        self.view.shards[shard].voters = placed.next;
+        self.view.shards[shard].voters = replicas.next;
         self.view.shards[shard].next = Vec::new();
         self.elect();
     }
 
     fn elect(&mut self) {
         for shard in 0..self.view.shards.len() {
-            let placed = &self.view.shards[shard];
-            if placed.leader.is_none_or(|leader| !self.is_reachable(leader) || !placed.voters.contains(&leader)) {
+            let replicas = &self.view.shards[shard];
+            if replicas.leader.is_none_or(|leader| !self.is_reachable(leader) || !replicas.voters.contains(&leader)) {
                 let candidates: Vec<_> =
-                    placed.voters.iter().copied().filter(|node| self.is_reachable(*node)).collect();
+                    replicas.voters.iter().copied().filter(|node| self.is_reachable(*node)).collect();
                 let at = self.random_below(candidates.len().max(1));
                 self.view.shards[shard].leader = candidates.get(at).copied();
             }
@@ -153,7 +153,7 @@ impl ModelCluster {
                 (0..self.view.shards.len()).filter(|at| !self.view.shards[*at].next.is_empty()).collect();
             if planned == 0 && moving.is_empty() {
                 let shards = &self.view.shards;
-                let holds = |node| shards.iter().any(|placed| placed.voters.contains(&node));
+                let holds = |node| shards.iter().any(|replicas| replicas.voters.contains(&node));
                 self.view.members.retain(|member| !member.leaving || holds(member.node));
                 return;
             }
@@ -168,15 +168,15 @@ impl ModelCluster {
     /// Asserts that the cluster is fully replicated and balanced. Zones are not checked.
     fn assert_balanced(&self) {
         let size = REPLICAS.min(self.staying_count());
-        for placed in &self.view.shards {
-            assert_eq!(placed.voters.len(), size, "{placed:?}");
+        for replicas in &self.view.shards {
+            assert_eq!(replicas.voters.len(), size, "{replicas:?}");
         }
         assert!(self.view.members.iter().all(|member| !member.leaving), "{:?}", self.view.members);
-        self.assert_even("replicas", |placed, node| placed.voters.contains(&node));
-        self.assert_even("leaderships", |placed, node| placed.leader == Some(node));
+        self.assert_evenly_distributed("replicas", |replicas, node| replicas.voters.contains(&node));
+        self.assert_evenly_distributed("leaderships", |replicas, node| replicas.leader == Some(node));
     }
 
-    fn assert_even(&self, label: &str, counts: impl Fn(&ShardReplicas, NodeId) -> bool) {
+    fn assert_evenly_distributed(&self, label: &str, counts: impl Fn(&ShardReplicas, NodeId) -> bool) {
         let count = |member: &Member| self.view.shards.iter().filter(|it| counts(it, member.node)).count();
         let counts: Vec<_> = self.view.members.iter().map(count).collect();
         assert!(counts.iter().max() <= counts.iter().min().map(|least| least + 1).as_ref(), "{label}: {counts:?}");
@@ -263,13 +263,13 @@ fn voters_of_a_shard_are_in_different_zones() {
         cluster.join(zone);
     }
     cluster.run_until_stable();
-    for placed in &cluster.view.shards {
+    for replicas in &cluster.view.shards {
         let mut zones: Vec<_> =
-            placed.voters.iter().map(|node| cluster.view.members[node.0 as usize - 1].zone.clone()).collect();
+            replicas.voters.iter().map(|node| cluster.view.members[node.0 as usize - 1].zone.clone()).collect();
         zones.sort_unstable();
         assert_eq!(zones, ["a", "b", "c"].map(Arc::from));
     }
-    cluster.assert_even("leaderships", |placed, node| placed.leader == Some(node));
+    cluster.assert_evenly_distributed("leaderships", |replicas, node| replicas.leader == Some(node));
 }
 
 #[test]

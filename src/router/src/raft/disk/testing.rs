@@ -96,16 +96,16 @@ impl DiskImage {
 /// The disk's task: buffers writes, and syncs when a caller waits for durability.
 async fn run_disk(image: DiskImage, mut queue: mpsc::Receiver<WriterCommand>, crash: CancellationToken) {
     // Unsynced writes, which a crash loses.
-    let mut written = Vec::new();
+    let mut unsynced = Vec::new();
     while let Some(Some(first)) = crash.run_until_cancelled(queue.recv()).await {
-        let mut stops = false;
+        let mut should_stop = false;
         for command in iter::once(first).chain(iter::from_fn(|| queue.try_recv().ok())) {
             match command {
-                WriterCommand::Write(write) => written.push(write),
-                WriterCommand::Stop => stops = true,
+                WriterCommand::Write(write) => unsynced.push(write),
+                WriterCommand::Stop => should_stop = true,
             }
         }
-        if !stops && written.iter().all(|write| matches!(write.waiter, Waiter::None)) {
+        if !should_stop && unsynced.iter().all(|write| matches!(write.waiter, Waiter::None)) {
             continue;
         }
         let sync = image.0.lock().sync_latency.unwrap_or(SYNC_LATENCY);
@@ -114,13 +114,13 @@ async fn run_disk(image: DiskImage, mut queue: mpsc::Receiver<WriterCommand>, cr
         if crash.is_cancelled() {
             break;
         }
-        image.write(&written);
-        written.drain(..).for_each(|write| write.waiter.succeed());
-        if stops {
+        image.write(&unsynced);
+        unsynced.drain(..).for_each(|write| write.waiter.succeed());
+        if should_stop {
             return;
         }
     }
-    written.into_iter().for_each(|write| write.waiter.fail(&"the node has crashed"));
+    unsynced.into_iter().for_each(|write| write.waiter.fail(&"the node has crashed"));
 }
 
 /// A simulated disk that a node has opened.

@@ -94,10 +94,10 @@ impl TestNetwork {
     }
 
     fn reachable_host(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
-        let cut = self.partitioned.read();
+        let partitioned = self.partitioned.read();
         let host = self.hosts.read().get(&to).cloned();
         match host {
-            Some(host) if !cut.contains(&from) && !cut.contains(&to) => Ok(host),
+            Some(host) if !partitioned.contains(&from) && !partitioned.contains(&to) => Ok(host),
             _ => Err(LinkError::Unreachable { address: to.to_string(), reason: "cut".to_owned() }.into()),
         }
     }
@@ -153,20 +153,20 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Nodes 1 to `size`, with a group of nodes 1 to `members`.
     pub(super) async fn in_memory(size: u64, members: u64, settings: RaftSettings) -> Self {
-        Cluster::new(None, settings).populated(size, members).await
+        Cluster::new(None, settings).with_nodes(size, members).await
     }
 
     /// Nodes 1 to `size`, all in the group, each with a data directory.
     pub(super) async fn on_disk(size: u64, settings: RaftSettings) -> Self {
         let directories = tempfile::tempdir().unwrap();
-        Cluster::new(Some(directories), settings).populated(size, size).await
+        Cluster::new(Some(directories), settings).with_nodes(size, size).await
     }
 
     fn new(directories: Option<TempDir>, settings: RaftSettings) -> Self {
         Cluster { nodes: HashMap::new(), network: Arc::default(), settings, directories }
     }
 
-    async fn populated(mut self, size: u64, members: u64) -> Self {
+    async fn with_nodes(mut self, size: u64, members: u64) -> Self {
         for node in 1..=size {
             self.start(node).await;
         }

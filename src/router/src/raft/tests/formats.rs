@@ -62,7 +62,7 @@ fn shard_commands() -> Vec<Command> {
     let mut earlier = ShardState::default();
     earlier.apply(Command::Inherit { last_session: 6, window_start, records: Vec::new(), departed: Vec::new() });
     earlier.apply(bind(5));
-    let inherited = earlier.all().next().expect("it was bound").clone();
+    let inherited = earlier.all_records().next().expect("it was bound").clone();
     vec![
         bind(5),
         Command::MakeResumable { key, resumption },
@@ -199,7 +199,7 @@ fn golden_shard_snapshot_decodes_to_the_same_state() {
     formats::check(FOLDER, "shard-snapshot", &records, |records| {
         read_snapshots(records, |state| {
             let state = ShardState::decode(state).expect("a state");
-            let (sessions, departed) = (state.all().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
+            let (sessions, departed) = (state.all_records().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
             format!("{} given; {sessions:?}; departed: {departed:?}", state.last_session())
         })
     });

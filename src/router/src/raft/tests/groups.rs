@@ -107,12 +107,12 @@ async fn partitioned_leader_keeps_its_lease() {
 async fn standalone_node_applies_commands_in_order_without_a_log() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::standalone()).await;
     let group = cluster.group(cluster.leader().await);
-    let (logged, mut applied) = (group.status().last_log, group.applied());
+    let (last_log_before, mut applied) = (group.status().last_log, group.applied());
     let before = *applied.borrow_and_update();
     for number in 1..=100 {
         assert_eq!(cluster.propose("bind").await, number.to_string());
     }
-    assert_eq!(group.status().last_log, logged);
+    assert_eq!(group.status().last_log, last_log_before);
     assert_eq!(*applied.borrow_and_update(), before.map(|index| index + 100));
 }
 
@@ -246,19 +246,19 @@ async fn group_keeps_committing_after_leader_failure() {
 async fn partitioned_leader_steps_down_and_reports_its_proposal_undecided() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
-    let cut_off = cluster.leader().await;
-    cluster.network.partition(cut_off);
-    let undecided = cluster.group(cut_off).propose(Bytes::from_static(b"lost")).await;
+    let partitioned = cluster.leader().await;
+    cluster.network.partition(partitioned);
+    let undecided = cluster.group(partitioned).propose(Bytes::from_static(b"lost")).await;
     assert_eq!(undecided, Err(ProposeError::Undecided));
-    wait_for(cluster.group(cut_off), |leadership| !leadership.leading).await;
-    assert!(!cluster.group(cut_off).is_leader_now());
-    assert_eq!(cluster.group(cut_off).propose(Bytes::new()).await, Err(ProposeError::NotLeader(None)));
+    wait_for(cluster.group(partitioned), |leadership| !leadership.leading).await;
+    assert!(!cluster.group(partitioned).is_leader_now());
+    assert_eq!(cluster.group(partitioned).propose(Bytes::new()).await, Err(ProposeError::NotLeader(None)));
 
-    let successor = cluster.leader_other_than(cut_off).await;
+    let successor = cluster.leader_other_than(partitioned).await;
     cluster.group(successor).propose(Bytes::from_static(b"after")).await.unwrap();
-    cluster.network.heal(cut_off);
-    wait_for_commands(cluster.group(cut_off), 2).await;
-    assert_eq!(cluster.group(cut_off).read(|machine| machine.commands.clone()), ["before", "after"]);
+    cluster.network.heal(partitioned);
+    wait_for_commands(cluster.group(partitioned), 2).await;
+    assert_eq!(cluster.group(partitioned).read(|machine| machine.commands.clone()), ["before", "after"]);
 }
 
 #[tokio::test]

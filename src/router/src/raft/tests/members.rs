@@ -31,7 +31,7 @@ async fn group_grows_from_one_voter_to_three_and_removes_the_bootstrap_node() {
 }
 
 #[tokio::test]
-async fn a_group_of_one_moves_to_another_node() {
+async fn single_voter_group_moves_to_another_node() {
     let cluster = Cluster::in_memory(2, 1, settings()).await;
     cluster.propose("alone").await;
     while cluster.group(2).status().voters != [NodeId(2)] {
@@ -39,7 +39,7 @@ async fn a_group_of_one_moves_to_another_node() {
         // This takes several calls: promote the new node, transfer leadership, remove the old voter.
         let _ = cluster.group(leader).set_members(&[router(2)], &[], ready(())).await;
     }
-    assert_eq!(cluster.group(2).read(|ledger| ledger.commands.len()), 1);
+    assert_eq!(cluster.group(2).read(|machine| machine.commands.len()), 1);
 }
 
 /// A new member that never catches up does not block the group, and the next change removes it.
@@ -76,11 +76,11 @@ async fn leadership_is_not_transferred_to_an_unreachable_node() {
     let leader = cluster.leader().await;
     let unreachable = leader % 3 + 1;
     cluster.network.partition(unreachable);
-    let begun = AtomicBool::new(false);
-    let begin = async { begun.store(true, Ordering::Relaxed) };
+    let has_started = AtomicBool::new(false);
+    let begin = async { has_started.store(true, Ordering::Relaxed) };
     let undecided = cluster.group(leader).transfer_leadership(NodeId(unreachable), begin).await;
     assert_eq!(undecided, Err(ChangeError::Undecided));
-    assert!(!begun.into_inner(), "the transfer started although its target is unreachable");
+    assert!(!has_started.into_inner(), "the transfer started although its target is unreachable");
     assert_eq!(cluster.leader().await, leader);
     assert_eq!(cluster.propose("after").await, "2");
 }

@@ -13,12 +13,12 @@ use crate::raft::log::LogStore;
 use crate::raft::machine::{Replica, StateMachine};
 use crate::raft::types::Types;
 
-type Built<G> = Result<(G, LogStore, StateMachine<RecordingMachine>), StorageError<Types>>;
+type BuildResult<G> = Result<(G, LogStore, StateMachine<RecordingMachine>), StorageError<Types>>;
 
 struct InMemory;
 
 impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemory {
-    async fn build(&self) -> Built<()> {
+    async fn build(&self) -> BuildResult<()> {
         let replica = Arc::new(Replica::new(RecordingMachine::default()));
         Ok(((), LogStore::in_memory(), StateMachine::in_memory(replica)))
     }
@@ -27,7 +27,7 @@ impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemory 
 struct OnDisk;
 
 impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDir)> for OnDisk {
-    async fn build(&self) -> Built<(Disk, TempDir)> {
+    async fn build(&self) -> BuildResult<(Disk, TempDir)> {
         let directory = tempfile::tempdir().unwrap();
         let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
         let group = GroupId(7);
@@ -40,11 +40,11 @@ impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDi
 }
 
 #[tokio::test]
-async fn the_store_in_memory_fulfils_openrafts_contract() {
+async fn in_memory_store_passes_the_openraft_test_suite() {
     Suite::test_all(InMemory).await.unwrap();
 }
 
 #[tokio::test]
-async fn the_store_on_disk_fulfils_openrafts_contract() {
+async fn on_disk_store_passes_the_openraft_test_suite() {
     Suite::test_all(OnDisk).await.unwrap();
 }

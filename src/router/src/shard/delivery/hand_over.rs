@@ -87,7 +87,7 @@ impl Delivery {
         let frames =
             finished.chain((accepted.0 + 1..).zip(frames)).map(|(sequence, frame)| (Sequence(sequence), frame));
         let is_new = |(sequence, frame): &(Sequence, Inbound)| {
-            matches!(inbox.arrive_and_keep(*sequence, frame), Arrival::Next | Arrival::Repeated)
+            matches!(inbox.register_and_keep(*sequence, frame), Arrival::Next | Arrival::Repeated)
         };
         let frames = frames.filter(is_new).collect();
         mailbox.notify_progress();

@@ -18,23 +18,23 @@ const CHECKPOINT_BYTES_MAX: usize = 256 * 1024;
 /// The number of added stanzas after which nonessential ones are dropped from the outbox. A large stanza counts once more for each
 /// [`THINNING_UNIT_BYTES`] of its size.
 const THINNING_INTERVAL: usize = 128;
-const UNIT_BYTES: usize = 4 * 1024;
+const THINNING_UNIT_BYTES: usize = 4 * 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Hibernation {
     /// The number of stanzas added since the outbox was last thinned, weighted by size.
-    added: u8,
+    added_since_thinning: u8,
     /// Whether the hibernation began under an earlier leader, whose queue may be lost.
     pub(super) is_inherited: bool,
 }
 
 impl Hibernation {
-    pub(super) fn make_room(&mut self, outbox: &mut Outbox, stanza: &Envelope) {
-        let added = usize::from(self.added) + 1 + stanza.weight() / UNIT_BYTES;
+    pub(super) fn thin_outbox_if_due(&mut self, outbox: &mut Outbox, stanza: &Envelope) {
+        let added = usize::from(self.added_since_thinning) + 1 + stanza.weight() / THINNING_UNIT_BYTES;
         if added < THINNING_INTERVAL && !outbox.is_full_for(stanza) {
-            self.added = added as u8;
+            self.added_since_thinning = added as u8;
         } else {
-            self.added = 0;
+            self.added_since_thinning = 0;
             HIBERNATION_DROPS.inc_by(outbox.drop_nonessential() as u64);
         }
     }
@@ -81,13 +81,13 @@ impl Delivery {
     }
 
     /// The number of hibernating sessions.
-    pub fn hibernating(&self) -> usize {
+    pub fn hibernating_count(&self) -> usize {
         self.sessions.lock().iter().flat_map(|all| all.values()).filter(|it| it.hibernation.is_some()).count()
     }
 
     /// Whether this leader has a hibernating session's latest state, so that the manager must drop its copy. That is not so if the state
     /// comes from an earlier leader's checkpoint, because the manager's may be newer.
-    pub fn has_replaced_manager(&self, key: SessionKey) -> bool {
+    pub fn supersedes_manager_state(&self, key: SessionKey) -> bool {
         let is_exact = |mailbox: &Mailbox| mailbox.checkpoint != CheckpointState::Restored;
         self.read(key, |mailbox| mailbox.hibernation.is_some_and(|it| !it.is_inherited) && is_exact(mailbox))
     }
@@ -109,7 +109,7 @@ impl Delivery {
     }
 
     /// The ids of the stored messages that have not been sent to any manager.
-    pub fn unsent_entries(&self, key: SessionKey) -> Vec<StoredId> {
+    pub fn unsent_stored_ids(&self, key: SessionKey) -> Vec<StoredId> {
         let entries = |mailbox: &Mailbox| {
             mailbox.outbox.progress().map(|(sent, _)| mailbox.outbox.undelivered_ids(sent).collect())
         };
@@ -117,7 +117,7 @@ impl Delivery {
     }
 
     /// Whether a sender still waits for the ack of a stanza in the session's outbox.
-    pub fn is_awaited(&self, key: SessionKey) -> bool {
+    pub fn has_waiting_sender(&self, key: SessionKey) -> bool {
         self.update_mailbox(key.number, |mailbox| mailbox.outbox.last_guard().is_some())
     }
 }

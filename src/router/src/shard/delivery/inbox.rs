@@ -39,7 +39,7 @@ impl Inbox {
         Self { received: accepted.0, accepted: accepted.0, last_inherited: sent.0, ..Self::default() }
     }
 
-    pub fn arrive(&mut self, sequence: Sequence) -> Arrival {
+    pub fn register(&mut self, sequence: Sequence) -> Arrival {
         if sequence.0 <= self.received {
             return Arrival::Duplicate;
         }
@@ -51,8 +51,8 @@ impl Inbox {
     }
 
     /// Like [`Inbox::register`], and keeps a new frame until it is accepted.
-    pub fn arrive_and_keep(&mut self, sequence: Sequence, frame: &Inbound) -> Arrival {
-        let arrival = self.arrive(sequence);
+    pub fn register_and_keep(&mut self, sequence: Sequence, frame: &Inbound) -> Arrival {
+        let arrival = self.register(sequence);
         if matches!(arrival, Arrival::Next | Arrival::Repeated) {
             self.frames.push_back(frame.clone());
         }
@@ -82,12 +82,12 @@ impl Inbox {
         if let Err(at) = self.finished.binary_search(&sequence.0) {
             self.finished.insert(at, sequence.0);
         }
-        let run = self.finished.iter().zip(self.accepted + 1..).take_while(|(done, next)| **done == *next).count();
-        if run == 0 {
+        let prefix_length = self.finished.iter().zip(self.accepted + 1..).take_while(|(done, next)| **done == *next).count();
+        if prefix_length == 0 {
             return None;
         }
-        self.finished.drain(..run);
-        self.accepted += run as u64;
+        self.finished.drain(..prefix_length);
+        self.accepted += prefix_length as u64;
         if self.finished.is_empty() {
             self.finished = Vec::new();
         }
@@ -125,18 +125,18 @@ mod tests {
     #[test]
     fn duplicate_and_out_of_order_frames_are_detected() {
         let mut inbox = Inbox::default();
-        assert_eq!(inbox.arrive(Sequence(1)), Arrival::Next);
-        assert_eq!(inbox.arrive(Sequence(1)), Arrival::Duplicate);
-        assert_eq!(inbox.arrive(Sequence(3)), Arrival::Gap);
-        assert_eq!(inbox.arrive(Sequence(2)), Arrival::Next);
-        assert_eq!(inbox.arrive(Sequence(3)), Arrival::Next);
+        assert_eq!(inbox.register(Sequence(1)), Arrival::Next);
+        assert_eq!(inbox.register(Sequence(1)), Arrival::Duplicate);
+        assert_eq!(inbox.register(Sequence(3)), Arrival::Gap);
+        assert_eq!(inbox.register(Sequence(2)), Arrival::Next);
+        assert_eq!(inbox.register(Sequence(3)), Arrival::Next);
     }
 
     #[test]
     fn unfinished_frame_delays_the_ack_of_later_frames() {
         let mut inbox = Inbox::default();
         for sequence in 1..=3 {
-            inbox.arrive(Sequence(sequence));
+            inbox.register(Sequence(sequence));
         }
         assert_eq!(inbox.finish(Sequence(2)), None);
         assert_eq!(inbox.finish(Sequence(3)), None);
@@ -148,7 +148,7 @@ mod tests {
     fn frames_are_kept_until_they_are_accepted() {
         let mut inbox = Inbox::default();
         for sequence in [1, 2, 2, 3, 5] {
-            inbox.arrive_and_keep(Sequence(sequence), &Inbound::Rejected(None));
+            inbox.register_and_keep(Sequence(sequence), &Inbound::Rejected(None));
         }
         let kept = [2, 1, 3].map(|sequence| {
             inbox.finish(Sequence(sequence));
@@ -160,9 +160,9 @@ mod tests {
     #[test]
     fn new_leader_resumes_after_the_last_accepted_frame() {
         let mut inbox = Inbox::inherited(Sequence(7), Sequence(8));
-        assert_eq!(inbox.arrive(Sequence(7)), Arrival::Duplicate);
-        assert_eq!(inbox.arrive(Sequence(8)), Arrival::Repeated);
-        assert_eq!(inbox.arrive(Sequence(9)), Arrival::Next);
+        assert_eq!(inbox.register(Sequence(7)), Arrival::Duplicate);
+        assert_eq!(inbox.register(Sequence(8)), Arrival::Repeated);
+        assert_eq!(inbox.register(Sequence(9)), Arrival::Next);
         assert_eq!(inbox.finish(Sequence(8)), Some(Sequence(8)));
     }
 }

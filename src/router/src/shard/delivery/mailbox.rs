@@ -12,7 +12,7 @@ use super::csi::CsiBuffer;
 use super::hibernation::Hibernation;
 use super::inbox::Inbox;
 use super::outbox::{Outbox, ReleasedGuards};
-use super::shares::SlowReader;
+use super::limits::SlowReader;
 use super::{OrphanedStanzas, SessionProgress, Unconfirmed};
 use crate::routing::AckGuard;
 use crate::routing::managers::ManagerHandle;
@@ -45,7 +45,7 @@ pub(super) struct Mailbox {
     pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
-    pub(super) announced: ReceivedMessages,
+    pub(super) announced_messages: ReceivedMessages,
     /// The id of the newest message that the session has received from each room or other broadcast source.
     pub(super) high_water_marks: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
@@ -84,7 +84,7 @@ impl Mailbox {
             delivered: confirmed,
             accepted: inbox.accepted(),
             sent: inbox.last_seen(),
-            entries: self.outbox.delivered_entries(last),
+            received_messages: self.outbox.delivered_messages(last),
             high_water_marks: self.high_water_marks_up_to(last),
         }
     }
@@ -123,7 +123,7 @@ impl Mailbox {
     }
 
     /// Whether a broadcast is a delayed one from an earlier leader of the sending room's shard.
-    pub(super) fn is_late(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
+    pub(super) fn is_late_broadcast(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         self.high_water_marks.as_ref().is_some_and(|high_water_marks| high_water_marks.is_stale(stanza, entry))
     }
 
@@ -137,12 +137,12 @@ impl Mailbox {
                 }
                 None => {
                     let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        true => self.announced.contains(stanza.stored_id()),
+                        true => self.announced_messages.contains(stanza.stored_id()),
                         // An offline message may be older than many that have arrived.
-                        false => self.announced.contains_explicitly(stanza.stored_id()),
+                        false => self.announced_messages.contains_explicitly(stanza.stored_id()),
                     };
                     let is_known = was_announced || self.outbox.has_seen_stored(stanza.stored_id());
-                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_copy(stanza.stored_id()))
+                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_carbon_copy(stanza.stored_id()))
                 }
             }
     }
@@ -201,7 +201,7 @@ impl Mailbox {
     /// are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if let Some(hibernation) = &mut self.hibernation {
-            hibernation.make_room(&mut self.outbox, stanza);
+            hibernation.thin_outbox_if_due(&mut self.outbox, stanza);
         }
         if !self.overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;

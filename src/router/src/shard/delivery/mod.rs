@@ -16,7 +16,7 @@ mod outbox;
 mod receipts;
 mod resumption;
 mod sending;
-mod shares;
+mod limits;
 #[cfg(test)]
 mod tests;
 
@@ -38,7 +38,7 @@ use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::mailbox::Mailbox;
 use self::outbox::{ByMessage, ReleasedGuards, is_to_bare_jid};
-use self::shares::SlowReader;
+use self::limits::SlowReader;
 use crate::routing::AckGuard;
 use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
@@ -46,7 +46,7 @@ pub use hand_over::MailboxSnapshot;
 pub use inbox::Arrival;
 #[cfg(test)]
 pub use outbox::STANZAS_MAX;
-pub use outbox::{Unconfirmed, outlives_session};
+pub use outbox::{Unconfirmed, is_rerouted_on_session_end};
 pub use resumption::SettledCounts;
 
 /// The mailboxes of one leadership.
@@ -55,7 +55,7 @@ pub struct Delivery {
     shard: ShardId,
     term: Term,
     /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
-    recent: Arc<DedupTable>,
+    dedup_table: Arc<DedupTable>,
     /// The mailboxes by session number. `None` once the leadership has ended.
     sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
     slow_reader: SlowReader,
@@ -102,14 +102,14 @@ pub struct SessionProgress {
     /// The last inbound frame that was sent to a leader.
     pub sent: Sequence,
     /// The stored messages that the manager has.
-    pub entries: ReceivedMessages,
+    pub received_messages: ReceivedMessages,
     /// The manager's high-water mark for each broadcast source.
     pub high_water_marks: HighWaterMarks,
 }
 
 /// The sessions that need follow-up work after a delivery, because stanzas are queued for them.
 #[derive(Debug, Default)]
-pub struct LaggingSessions {
+pub struct DeliveryFollowUp {
     /// Sessions that must end because their outboxes are full.
     pub overflowing: SmallVec<[SessionKey; 1]>,
     /// Sessions with a backlog, which must be checked with [`Delivery::mark_overflowing_if_account_over_limit`].
@@ -119,8 +119,8 @@ pub struct LaggingSessions {
 }
 
 impl Delivery {
-    pub fn new(shard: ShardId, term: Term, recent: Arc<DedupTable>) -> Self {
-        Self { shard, term, recent, sessions: Mutex::new(Some(HashMap::default())), slow_reader: SlowReader::default() }
+    pub fn new(shard: ShardId, term: Term, dedup_table: Arc<DedupTable>) -> Self {
+        Self { shard, term, dedup_table, sessions: Mutex::new(Some(HashMap::default())), slow_reader: SlowReader::default() }
     }
 
     fn id(&self, number: u64) -> SessionId {
@@ -198,9 +198,9 @@ impl Delivery {
     ) -> ReleasedGuards {
         // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived in id order.
         if mailbox.inbox.is_none() {
-            mailbox.announced = progress.entries.clone();
+            mailbox.announced_messages = progress.received_messages.clone();
         }
-        let mut released = mailbox.outbox.apply_announcement(&progress.entries, &progress.high_water_marks);
+        let mut released = mailbox.outbox.apply_announcement(&progress.received_messages, &progress.high_water_marks);
         progress
             .high_water_marks
             .0
@@ -306,7 +306,7 @@ impl Delivery {
 
     /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get them too. Counts
     /// that session as a further holder of each message.
-    pub fn share(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
+    pub fn share_messages(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
         let mut holders: ByMessage<usize> = ByMessage::new();
@@ -318,7 +318,7 @@ impl Delivery {
         let mut shared = Vec::new();
         for key in keys {
             if let Some(mailbox) = sessions.get_mut(&key.number) {
-                merge(&mut shared, mailbox.outbox.share(&holders));
+                merge_messages(&mut shared, mailbox.outbox.share_messages(&holders));
             }
         }
         shared
@@ -331,12 +331,12 @@ impl Delivery {
         let Some(mut mailbox) = sessions.remove(&key.number) else { return EndedSession::default() };
         let link = mailbox.unlink_manager(self.id(key.number));
         let mut undelivered = mailbox.outbox.into_unconfirmed();
-        leave_to_other_sessions(&mut undelivered, others, sessions);
+        transfer_responsibility(&mut undelivered, others, sessions);
         EndedSession { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
     }
 
     /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their guards.
-    pub fn forget(&self, key: SessionKey) {
+    pub fn discard_late_stanzas(&self, key: SessionKey) {
         self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
     }
 
@@ -352,8 +352,8 @@ impl Delivery {
         self.update_in_epoch(number, epoch, |it| {
             let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
             Some(match frame {
-                Some(frame) => inbox.arrive_and_keep(sequence, frame),
-                None => inbox.arrive(sequence),
+                Some(frame) => inbox.register_and_keep(sequence, frame),
+                None => inbox.register(sequence),
             })
         })?
     }
@@ -375,7 +375,7 @@ impl Delivery {
             let before = mailbox.outbox.bytes();
             let released = mailbox.outbox.confirm(sequence);
             if mailbox.outbox.bytes() < before {
-                mailbox.note_progress(&self.slow_reader);
+                mailbox.update_slow_reader_marker(&self.slow_reader);
             }
             released
         });
@@ -412,7 +412,7 @@ fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
 }
 
 /// Merges another session's messages into `shared`, each once, keeping both orders (P3).
-fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
+fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
     let positions: ByMessage<usize> =
         shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
     let (mut others, mut taken, mut unique) = (std::mem::take(shared).into_iter(), 0, Vec::new());
@@ -433,12 +433,12 @@ fn merge(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
 }
 
 /// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
-fn leave_to_other_sessions(
+fn transfer_responsibility(
     undelivered: &mut [Unconfirmed],
     others: &[SessionKey],
     sessions: &mut HashMap<u64, Mailbox>,
 ) {
-    let messages = undelivered.iter_mut().filter(|it| outlives_session(&it.stanza));
+    let messages = undelivered.iter_mut().filter(|it| is_rerouted_on_session_end(&it.stanza));
     let mut counts: ByMessage<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
     if counts.is_empty() {
         return;

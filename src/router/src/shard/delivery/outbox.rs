@@ -30,7 +30,7 @@ const STANZAS_WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
 
 /// The outbox is full, and its session must end.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Full;
+pub struct OutboxFull;
 
 #[derive(Clone, Debug)]
 pub struct Unconfirmed {
@@ -45,13 +45,13 @@ pub struct Unconfirmed {
 pub type ByMessage<T> = BTreeMap<*const Envelope, T>;
 
 /// Whether a stanza is rerouted if its session ends without receiving it.
-pub fn outlives_session(stanza: &Envelope) -> bool {
+pub fn is_rerouted_on_session_end(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
 }
 
 /// Whether a stanza is a message to the bare JID.
 pub fn is_to_bare_jid(stanza: &Envelope) -> bool {
-    outlives_session(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
+    is_rerouted_on_session_end(stanza) && stanza.to.as_ref().is_some_and(|to| to.resource().is_none())
 }
 
 /// Whether a stanza arrives in large bursts: offline messages, a group's presence, or the occupant lists of many group chats.
@@ -64,7 +64,7 @@ fn is_bulk(stanza: &Envelope) -> bool {
 
 /// The size of an outbox's stanzas.
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct OutboxUsage {
     bytes: usize,
     bulk: usize,
     bulk_bytes: usize,
@@ -72,7 +72,7 @@ struct Load {
     placeholders: usize,
 }
 
-impl Load {
+impl OutboxUsage {
     fn add(&mut self, stanza: &Envelope) {
         if is_placeholder(stanza) {
             return self.placeholders += 1;
@@ -106,7 +106,7 @@ pub type ReleasedGuards = Vec<AckGuard>;
 pub struct Outbox {
     /// The unconfirmed stanzas, oldest first.
     stanzas: VecDeque<Unconfirmed>,
-    load: Load,
+    usage: OutboxUsage,
     /// The first stanza's number. `None` until the manager has announced the session.
     first_sequence: Option<u64>,
     /// How many of `stanzas` were sent to the link.
@@ -114,12 +114,12 @@ pub struct Outbox {
     /// The last stanza that the client is known to have.
     delivered: u64,
     /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
-    entries: ReceivedMessages,
+    seen_messages: ReceivedMessages,
 }
 
 impl Outbox {
     pub fn level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::of(self.stanzas.len() - self.load.placeholders, STANZAS_MAX)
+        vesta_telemetry::QueueLevel::of(self.stanzas.len() - self.usage.placeholders, STANZAS_MAX)
     }
 
     /// The outbox of a new session.
@@ -134,17 +134,17 @@ impl Outbox {
     }
 
     /// Appends a stanza that `other_holders` other sessions also get.
-    pub fn push(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), Full> {
+    pub fn push(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), OutboxFull> {
         if self.is_full_for(&stanza) {
-            return Err(Full);
+            return Err(OutboxFull);
         }
         self.append(stanza, other_holders);
         Ok(())
     }
 
     pub fn is_full_for(&self, stanza: &Envelope) -> bool {
-        let Load { bulk, bulk_bytes, placeholders, .. } = self.load;
-        let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.load.bytes + stanza.weight());
+        let OutboxUsage { bulk, bulk_bytes, placeholders, .. } = self.usage;
+        let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.usage.bytes + stanza.weight());
         // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
         let is_full_without_bulk =
             stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
@@ -152,49 +152,49 @@ impl Outbox {
     }
 
     fn is_under_half_byte_limit(&self) -> bool {
-        self.load.bytes < BYTES_MAX / 2
+        self.usage.bytes < BYTES_MAX / 2
     }
 
     pub fn bytes(&self) -> usize {
-        self.load.bytes
+        self.usage.bytes
     }
 
     /// Whether the outbox holds more unconfirmed stanzas than one sender can have in flight.
-    pub fn is_far_behind(&self) -> bool {
-        self.stanzas.len() >= STANZAS_MAX * 3 / 8 || self.load.bytes >= BYTES_MAX * 3 / 8
+    pub fn has_large_backlog(&self) -> bool {
+        self.stanzas.len() >= STANZAS_MAX * 3 / 8 || self.usage.bytes >= BYTES_MAX * 3 / 8
     }
 
     /// Whether the outbox is close to a limit, and the selected stanzas are at least half of its load. The remaining capacity is reserved
     /// for their sender's in-flight stanzas and for other senders.
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
-        let (stanzas, bytes) = (self.stanzas.len(), self.load.bytes);
-        let has_many = stanzas - self.load.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
+        let (stanzas, bytes) = (self.stanzas.len(), self.usage.bytes);
+        let has_many = stanzas - self.usage.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
         (has_many && 2 * selected().count() >= stanzas)
             || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
     }
 
     /// Whether the client keeps up, so that more offline messages may be sent.
     pub fn has_capacity(&self) -> bool {
-        !self.is_incomplete() && self.stanzas.len() < STANZAS_MAX / 4 && self.load.bytes < BYTES_MAX / 4
+        !self.is_incomplete() && self.stanzas.len() < STANZAS_MAX / 4 && self.usage.bytes < BYTES_MAX / 4
     }
 
     /// Appends beyond the limit, up to a hard one, so that an overflowed session's stanzas can be rerouted.
-    pub fn push_over_limit(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), Full> {
+    pub fn push_over_limit(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), OutboxFull> {
         if self.would_exceed_hard_limit(1, stanza.weight()) {
-            return Err(Full);
+            return Err(OutboxFull);
         }
         self.append(stanza, other_holders);
         Ok(())
     }
 
     fn would_exceed_hard_limit(&self, stanzas: usize, bytes: usize) -> bool {
-        self.stanzas.len() + stanzas > STANZAS_WITH_BULK_MAX + STANZAS_MAX || self.load.bytes + bytes > 3 * BYTES_MAX
+        self.stanzas.len() + stanzas > STANZAS_WITH_BULK_MAX + STANZAS_MAX || self.usage.bytes + bytes > 3 * BYTES_MAX
     }
 
     fn append(&mut self, stanza: Arc<Envelope>, other_holders: usize) {
-        self.load.add(&stanza);
-        self.entries.record_stanza(&stanza);
+        self.usage.add(&stanza);
+        self.seen_messages.record_stanza(&stanza);
         self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), other_holders });
     }
 
@@ -215,7 +215,7 @@ impl Outbox {
     }
 
     /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
-    pub fn share(&mut self, holders: &ByMessage<usize>) -> Vec<Arc<Envelope>> {
+    pub fn share_messages(&mut self, holders: &ByMessage<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
             if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_holders < *holders) {
@@ -275,7 +275,7 @@ impl Outbox {
     }
 
     /// Marks the stanza from the last [`Outbox::next_unsent`] as unsent again, because the link was full.
-    pub fn unsend(&mut self) {
+    pub fn undo_send(&mut self) {
         self.sent -= 1;
     }
 
@@ -290,7 +290,7 @@ impl Outbox {
         let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent as u64) as usize;
         let mut released = ReleasedGuards::new();
         for Unconfirmed { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
-            self.load.remove(&stanza);
+            self.usage.remove(&stanza);
             released.extend(Some(guard).filter(AckGuard::is_awaited));
         }
         self.first_sequence = Some(first + confirmed as u64);
@@ -317,16 +317,16 @@ impl Outbox {
     }
 
     /// Drops the queued stanzas that the manager reports it already has, and delayed broadcasts from an earlier leader.
-    pub fn apply_announcement(&mut self, entries: &ReceivedMessages, marks: &HighWaterMarks) -> ReleasedGuards {
-        self.entries.merge(entries);
+    pub fn apply_announcement(&mut self, entries: &ReceivedMessages, high_water_marks: &HighWaterMarks) -> ReleasedGuards {
+        self.seen_messages.merge(entries);
         if self.first_sequence.is_some() {
             return ReleasedGuards::new();
         }
         let is_duplicate =
             |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
                 _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
-                (Some(entry), true) => marks.covers(entry),
-                (Some(entry), false) => marks.is_stale(stanza, entry),
+                (Some(entry), true) => high_water_marks.covers(entry),
+                (Some(entry), false) => high_water_marks.is_stale(stanza, entry),
                 (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => {
                     entries.unstored().contains(dedup_key)
                 }
@@ -336,36 +336,36 @@ impl Outbox {
         let (received_stanzas, remaining) =
             std::mem::take(&mut self.stanzas).into_iter().partition(|it| is_duplicate(&it.stanza));
         self.stanzas = remaining;
-        self.load = Load::default();
-        self.stanzas.iter().for_each(|it| self.load.add(&it.stanza));
+        self.usage = OutboxUsage::default();
+        self.stanzas.iter().for_each(|it| self.usage.add(&it.stanza));
         let received_stanzas: VecDeque<Unconfirmed> = received_stanzas;
         received_stanzas.into_iter().map(|received_stanzas| received_stanzas.guard).collect()
     }
 
     /// Whether this outbox or the manager is known to have had this stored message.
     pub fn has_seen_stored(&self, entry: u64) -> bool {
-        self.entries.contains_explicitly(entry)
+        self.seen_messages.contains_explicitly(entry)
     }
 
     /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
     pub fn has_seen_unstored(&self, dedup_key: DedupKey) -> bool {
-        self.entries.unstored().contains(dedup_key)
+        self.seen_messages.unstored().contains(dedup_key)
     }
 
     /// Whether the outbox holds a stored message only as a carbon copy (XEP-0280). A carbon copy is not rerouted if the session ends.
-    pub fn has_only_copy(&self, entry: u64) -> bool {
+    pub fn has_only_carbon_copy(&self, entry: u64) -> bool {
         let mut matching = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
         matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::COPY))
     }
 
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
-    pub fn delivered_entries(&self, delivered: Sequence) -> ReceivedMessages {
-        let mut unstored = self.entries.unstored().clone();
+    pub fn delivered_messages(&self, delivered: Sequence) -> ReceivedMessages {
+        let mut unstored = self.seen_messages.unstored().clone();
         self.stanzas_after(delivered)
             .filter_map(|stanza| stanza.unstored_dedup_key())
             .for_each(|dedup_key| unstored.forget(dedup_key));
         let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
-        self.entries.without_ids(&undelivered).with_unstored(unstored)
+        self.seen_messages.without_ids(&undelivered).with_unstored(unstored)
     }
 
     /// Whether some unacked stanzas are only at the manager.
@@ -387,7 +387,7 @@ impl Outbox {
         }
         self.first_sequence = Some(first - count);
         self.sent += stanzas.len();
-        stanzas.iter().for_each(|stanza| self.load.add(stanza));
+        stanzas.iter().for_each(|stanza| self.usage.add(stanza));
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
         let restored =
             stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 0 });
@@ -422,7 +422,7 @@ impl Outbox {
     /// Drops the sent stanzas and the sequence numbers, so that the manager's newer state can replace them.
     pub fn forget_sent(&mut self) {
         for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent) {
-            self.load.remove(&stanza);
+            self.usage.remove(&stanza);
         }
         (self.first_sequence, self.sent, self.delivered) = (None, 0, 0);
     }

@@ -6,7 +6,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use vesta_engine::SessionKey;
 use vesta_wire::Sequence;
 
-use super::{Delivery, outlives_session};
+use super::{Delivery, is_rerouted_on_session_end};
 use crate::routing::managers::ManagerHandle;
 
 impl Delivery {
@@ -55,7 +55,7 @@ impl Delivery {
             let is_known = mailbox.inbox.is_some() && !mailbox.is_detached && !mailbox.outbox.is_incomplete();
             is_known
                 && mailbox.link.is_none()
-                && !mailbox.outbox.stanzas_after(Sequence(0)).any(|stanza| outlives_session(stanza))
+                && !mailbox.outbox.stanzas_after(Sequence(0)).any(|stanza| is_rerouted_on_session_end(stanza))
         })
     }
 

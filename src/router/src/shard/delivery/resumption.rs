@@ -79,8 +79,8 @@ impl Delivery {
     }
 
     /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.
-    pub fn delivered_entries(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
-        self.read(key, |mailbox| mailbox.outbox.delivered_entries(delivered))
+    pub fn delivered_messages(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
+        self.read(key, |mailbox| mailbox.outbox.delivered_messages(delivered))
     }
 
     /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
@@ -112,7 +112,7 @@ impl Delivery {
         let progress = SessionProgress {
             received: delivered,
             delivered,
-            entries: mailbox.announced.clone(),
+            received_messages: mailbox.announced_messages.clone(),
             ..SessionProgress::default()
         };
         mailbox.checkpoint = CheckpointState::None;

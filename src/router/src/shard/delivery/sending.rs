@@ -12,7 +12,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{Delivery, LaggingSessions};
+use super::{Delivery, DeliveryFollowUp};
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, MessageId};
 
@@ -22,7 +22,7 @@ struct Outgoing<'a> {
     /// The source and stored id of a broadcast message. `None` for other stanzas.
     entry: Option<BroadcastEntry>,
     /// The number of sessions that the stanza goes to.
-    targets: usize,
+    target_count: usize,
     guard: &'a AckGuard,
 }
 
@@ -32,11 +32,11 @@ type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 impl Delivery {
     /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
     /// leadership has ended.
-    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<LaggingSessions> {
+    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<DeliveryFollowUp> {
         // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
-        let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), targets: targets.len(), guard };
-        let (mut backlogged, mut frames) = (LaggingSessions::default(), Frames::new());
+        let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), target_count: targets.len(), guard };
+        let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), Frames::new());
         let mut searched_links = Vec::new();
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
@@ -82,7 +82,7 @@ impl Delivery {
         let Outgoing { stanza, entry, .. } = outgoing;
         if let Some(dedup_key) = stanza.unstored_dedup_key() {
             let is_duplicate = mailbox.outbox.has_seen_unstored(dedup_key);
-            if is_duplicate && outgoing.targets == 1 {
+            if is_duplicate && outgoing.target_count == 1 {
                 mailbox.outbox.take_sole_responsibility(MessageId::Unstored(dedup_key));
             }
             return is_duplicate;
@@ -90,7 +90,7 @@ impl Delivery {
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }
-        if entry.is_some_and(|entry| mailbox.is_late(stanza, entry)) {
+        if entry.is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry)) {
             return true;
         }
         let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
@@ -101,14 +101,14 @@ impl Delivery {
         if !is_retransmitted && !is_before_announcement && !is_offline {
             return false;
         }
-        let name = self.recent.hash_key((number, entry.map(|entry| entry.source), stanza.stored_id()));
+        let dedup_hash = self.dedup_table.hash_key((number, entry.map(|entry| entry.source), stanza.stored_id()));
         let may_be_duplicate = is_retransmitted || (is_offline && entry.is_none());
-        let is_duplicate = may_be_duplicate && (mailbox.has_received(stanza, entry) || self.recent.contains(name));
+        let is_duplicate = may_be_duplicate && (mailbox.has_received(stanza, entry) || self.dedup_table.contains(dedup_hash));
         if !is_duplicate {
-            self.recent.insert(name);
+            self.dedup_table.insert(dedup_hash);
             return false;
         }
-        if entry.is_none() && outgoing.targets == 1 {
+        if entry.is_none() && outgoing.target_count == 1 {
             mailbox.outbox.take_sole_responsibility(MessageId::Stored(stanza.stored_id()));
         }
         true
@@ -145,7 +145,7 @@ impl Delivery {
             }
             for number in numbers {
                 if let Some(mailbox) = sessions.get_mut(&number) {
-                    mailbox.outbox.unsend();
+                    mailbox.outbox.undo_send();
                     mailbox.outbox.set_last_guard(outgoing.guard.clone());
                     mailbox.lagging = true;
                     link.mark_lagging(self.id(number));
@@ -163,7 +163,7 @@ impl Delivery {
     }
 
     /// Keeps `guard` pending until the manager has the session's newest stanza that a sender waits on.
-    pub fn await_last(&self, number: u64, guard: &AckGuard) {
+    pub fn await_last_stanza(&self, number: u64, guard: &AckGuard) {
         self.update_mailbox(number, |mailbox| match mailbox.outbox.last_guard() {
             Some(existing_guard) => existing_guard.join(guard),
             None => mailbox.link.iter().for_each(|link| link.join_guard_to_last_stanza(self.id(number), guard)),

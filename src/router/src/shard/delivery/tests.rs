@@ -153,11 +153,11 @@ fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
 /// P1: after the old link is lost, only a message that is not stored keeps its ack guard held.
 #[test]
 fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
-    for (logged, is_held) in [(7, false), (0, true)] {
+    for (stored_id, is_held) in [(7, false), (0, true)] {
         let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
         let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
         delivery.on_bound(KEY, old.clone());
-        let stanza = Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) });
+        let stanza = Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) });
         let mut guard = AckGuard::none();
         guard.join(&AckGuard::none());
         delivery.deliver(&[KEY], &stanza, &guard);
@@ -179,7 +179,7 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     delivery.on_bound(KEY, link);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
-    let entry = |id, logged| Arc::new(Envelope { logged, ..Envelope::clone(&message(id)) });
+    let entry = |id, stored_id| Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message(id)) });
     delivery.deliver(&[KEY], &entry("in flight", 10), &awaited);
     delivery.on_stream_ended(KEY);
     delivery.deliver(&[KEY], &entry("late", 20), &awaited);
@@ -192,25 +192,25 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
 fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
-    let [(narrow, _narrow), (wide, _wide)] = [1, 8].map(link);
-    delivery.on_bound(KEY, narrow.clone());
-    delivery.on_bound(other, wide.clone());
+    let [(small_link, _narrow), (large_link, _wide)] = [1, 8].map(link);
+    delivery.on_bound(KEY, small_link.clone());
+    delivery.on_bound(other, large_link.clone());
     let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
     // `None` means that the result is still pending.
     let are_received =
         |recipients: &[Vec<SessionKey>]| delivery.confirm_all_received(&[KEY, other], recipients).now_or_never();
     delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
     assert_eq!(are_received(&one_for_both), None);
-    wide.handle_receipt(1, &[]);
+    large_link.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_both), Some(true));
     assert_eq!(are_received(&one_for_each), None);
-    narrow.handle_receipt(1, &[]);
+    small_link.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_each), Some(true));
     delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
     assert_eq!(are_received(&one_for_each), Some(false), "the link was full");
     assert_eq!(are_received(&one_for_both), Some(true));
-    assert!(next_frame(&delivery, &narrow).is_some());
-    narrow.handle_receipt(2, &[]);
+    assert!(next_frame(&delivery, &small_link).is_some());
+    small_link.handle_receipt(2, &[]);
     assert_eq!(are_received(&one_for_each), Some(true));
     delivery.on_stream_ended(other);
     assert_eq!(are_received(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
@@ -260,7 +260,7 @@ fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
     let more = super::outbox::STANZAS_MAX + 9;
     let overflowing: usize = (0..more)
         .filter_map(|_| delivery.deliver(&[KEY], &message("more"), &AckGuard::none()))
-        .map(|behind| behind.overflowing.len())
+        .map(|follow_up| follow_up.overflowing.len())
         .sum();
     assert_eq!(overflowing, 1);
     assert_eq!(delivery.remove_session(KEY, &[]).undelivered.len(), more + 1);
@@ -282,8 +282,8 @@ fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
 fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
-    let gone = Jid::parse("juliet@example.com/gone").expect("a JID");
-    delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(gone)), &AckGuard::none());
+    let vanished_resource = Jid::parse("juliet@example.com/gone").expect("a JID");
+    delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource)), &AckGuard::none());
     for (key, remaining, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
         let undelivered = delivery.remove_session(key, &remaining).undelivered;
         assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [others]);
@@ -362,21 +362,21 @@ fn repeated_session_announcements_do_not_grow_the_lagging_list() {
 fn older_stored_message_is_delivered_after_a_newer_one() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
-    let entry = |id: &str, logged| {
-        let mut envelope = Envelope { logged, ..Envelope::clone(&message(id)) };
+    let entry = |id: &str, stored_id| {
+        let mut envelope = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
         envelope.flags.set(Flags::MAYBE_DELIVERED);
         Arc::new(envelope)
     };
     let announce = |received, entries: &[u64]| {
-        let entries = ReceivedMessages::new(0, entries.iter().copied());
-        let progress = SessionProgress { received: Sequence(received), entries, ..SessionProgress::default() };
+        let received_messages = ReceivedMessages::new(0, entries.iter().copied());
+        let progress = SessionProgress { received: Sequence(received), received_messages, ..SessionProgress::default() };
         delivery.on_announced(KEY, link.clone(), progress);
     };
     announce(4, &[10]);
     delivery.deliver(&[KEY], &entry("newer", 30), &AckGuard::none());
     announce(5, &[10, 30]);
-    for (id, logged) in [("newer", 30), ("older", 20), ("older", 20), ("already received", 10)] {
-        delivery.deliver(&[KEY], &entry(id, logged), &AckGuard::none());
+    for (id, stored_id) in [("newer", 30), ("older", 20), ("older", 20), ("already received", 10)] {
+        delivery.deliver(&[KEY], &entry(id, stored_id), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
 }
@@ -386,14 +386,14 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
 fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
-    let entries = ReceivedMessages::new(0, [10, 30]);
+    let received_messages = ReceivedMessages::new(0, [10, 30]);
     delivery.on_announced(
         KEY,
         link.clone(),
-        SessionProgress { received: Sequence(2), entries, ..SessionProgress::default() },
+        SessionProgress { received: Sequence(2), received_messages, ..SessionProgress::default() },
     );
-    for (id, logged) in [("newer", 30), ("older", 20), ("already received", 10)] {
-        let mut entry = Envelope { logged, ..Envelope::clone(&message(id)) };
+    for (id, stored_id) in [("newer", 30), ("older", 20), ("already received", 10)] {
+        let mut entry = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::MAYBE_DELIVERED);
         delivery.deliver(&[KEY], &Arc::new(entry), &AckGuard::none());
     }
@@ -404,15 +404,15 @@ fn older_stored_message_is_delivered_after_two_leader_changes() {
 #[test]
 fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     let flush_offline = |delivery: &Delivery| {
-        for (id, logged) in [("old offline", 10), ("already received", 20), ("new offline", 30)] {
-            let mut offline = Envelope { logged, ..Envelope::clone(&message(id)) };
+        for (id, stored_id) in [("old offline", 10), ("already received", 20), ("new offline", 30)] {
+            let mut offline = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
             offline.flags.set(Flags::DELAY);
             delivery.deliver(&[KEY], &Arc::new(offline), &AckGuard::none());
         }
     };
     let progress = SessionProgress {
         received: Sequence(2),
-        entries: ReceivedMessages::new(15, [20, 40]),
+        received_messages: ReceivedMessages::new(15, [20, 40]),
         ..SessionProgress::default()
     };
     let expected: [(u64, u64, String); 2] = [(1, 3, "old offline".into()), (1, 4, "new offline".into())];
@@ -443,15 +443,15 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.on_bound(KEY, link);
-    let send = |id: &str, logged, flags| {
-        let stanza = Envelope { logged, flags, ..Envelope::clone(&message(id)) };
+    let send = |id: &str, stored_id, flags| {
+        let stanza = Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) };
         delivery.deliver(&[KEY], &Arc::new(stanza), &AckGuard::none());
     };
     send("first copy", 10, Flags::COPY);
     send("second copy", 20, Flags::COPY);
     delivery.confirm(1, Epoch(1), Sequence(1));
-    for (id, logged) in [("first", 10), ("second", 20), ("third", 30)] {
-        send(id, logged, Flags::DELAY);
+    for (id, stored_id) in [("first", 10), ("second", 20), ("third", 30)] {
+        send(id, stored_id, Flags::DELAY);
     }
     let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
     assert_eq!(received_ids, ["first copy", "second copy", "second", "third"]);
@@ -463,15 +463,15 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
 fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
-    let entry = |id: &str, logged, flags| Arc::new(Envelope { logged, flags, ..Envelope::clone(&message(id)) });
+    let entry = |id: &str, stored_id, flags| Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) });
     let progress = SessionProgress {
         received: Sequence(2),
-        entries: ReceivedMessages::new(0, [10, 20]),
+        received_messages: ReceivedMessages::new(0, [10, 20]),
         ..SessionProgress::default()
     };
     delivery.on_announced(KEY, link, progress);
     assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
-    let copies = [10, 20].map(|logged| entry("copy", logged, Flags::COPY));
+    let copies = [10, 20].map(|stored_id| entry("copy", stored_id, Flags::COPY));
     delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
     assert!(delivery.has_capacity(KEY));
     delivery.confirm(KEY.number, Epoch(1), Sequence(1));
@@ -480,8 +480,8 @@ fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
         ("second", 20, Flags::MAYBE_DELIVERED),
         ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY),
     ];
-    for (id, logged, flags) in arrivals {
-        delivery.deliver(&[KEY], &entry(id, logged, flags), &AckGuard::none());
+    for (id, stored_id, flags) in arrivals {
+        delivery.deliver(&[KEY], &entry(id, stored_id, flags), &AckGuard::none());
     }
     assert_eq!(received(&mut receiver), [(1, 3, "second".into())]);
 }
@@ -516,8 +516,8 @@ fn messages_of_detached_sessions_are_shared_in_order() {
     for (stanza, targets) in all.iter().zip(recipients) {
         delivery.deliver(targets, stanza, &AckGuard::none());
     }
-    assert_eq!(delivery.share(&[KEY, other]), all);
-    assert!(delivery.share(&[KEY, other]).is_empty(), "the messages have another holder now");
+    assert_eq!(delivery.share_messages(&[KEY, other]), all);
+    assert!(delivery.share_messages(&[KEY, other]).is_empty(), "the messages have another holder now");
 }
 
 /// P2, P3: a chat state stays in an inactive client's CSI buffer, so that client gets it after newer stanzas.
@@ -525,15 +525,15 @@ fn messages_of_detached_sessions_are_shared_in_order() {
 fn differently_ordered_queues_of_detached_sessions_merge_without_duplicates() {
     let [first, second, alone] = ["1", "2", "3"].map(message);
     let mut shared = vec![first.clone(), second.clone()];
-    merge(&mut shared, vec![second.clone(), alone.clone(), first.clone()]);
+    merge_messages(&mut shared, vec![second.clone(), alone.clone(), first.clone()]);
     assert_eq!(shared, [first, second, alone]);
 }
 
 /// A room's groupchat message with the archive id `stored_id`.
-fn groupchat(id: &str, logged: u64, flags: Flags) -> Arc<Envelope> {
+fn groupchat(id: &str, stored_id: u64, flags: Flags) -> Arc<Envelope> {
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
     let stanza = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room);
-    Arc::new(Envelope { id: Some(id.into()), logged, flags, ..stanza })
+    Arc::new(Envelope { id: Some(id.into()), logged: stored_id, flags, ..stanza })
 }
 
 /// P2: a room's new leader has already retransmitted the newest messages when the old leader's originals arrive, which are not flagged as
@@ -553,8 +553,8 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
     ];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
     let rejoins = [("again", 12, Flags::COPY), ("recreated", 1, Flags::COPY), ("c", 2, none)];
-    for (id, logged, flags) in arrivals.into_iter().chain(rejoins) {
-        delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
+    for (id, stored_id, flags) in arrivals.into_iter().chain(rejoins) {
+        delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
     let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
     assert_eq!(received_ids, ["join", "a", "b", "again", "recreated", "c"]);
@@ -567,10 +567,10 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     let none = Flags::default();
-    for (id, logged, flags) in
+    for (id, stored_id, flags) in
         [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)]
     {
-        delivery.deliver(&[KEY], &groupchat(id, logged, flags), &AckGuard::none());
+        delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
     let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("a", 11, none)).into_iter().collect());
     delivery.on_announced(
@@ -601,8 +601,8 @@ fn retransmitted_subject_of_a_join_is_delivered() {
 fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
-    for (id, logged) in [("newer", 12), ("older", 11)] {
-        delivery.deliver(&[KEY], &groupchat(id, logged, Flags::MAYBE_DELIVERED), &AckGuard::none());
+    for (id, stored_id) in [("newer", 12), ("older", 11)] {
+        delivery.deliver(&[KEY], &groupchat(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     let high_water_marks =
         HighWaterMarks(BroadcastEntry::of(&groupchat("last", 10, Flags::default())).into_iter().collect());

@@ -14,13 +14,13 @@ use super::{Event, Failover};
 use crate::shard::state::{Command, Redelivery};
 
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.
-const ENTRIES_PER_PROPOSAL: usize = 10_000;
+const IDS_PER_PROPOSAL: usize = 10_000;
 
 /// The leading non-empty redeliveries that fit into one proposal.
 fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery> {
     let mut entries = 0;
     let has_capacity = |redelivery: &Redelivery| {
-        let has_capacity = entries < ENTRIES_PER_PROPOSAL;
+        let has_capacity = entries < IDS_PER_PROPOSAL;
         entries += redelivery.to_add.len() + redelivery.to_remove.len();
         has_capacity
     };
@@ -51,8 +51,8 @@ impl Failover {
 
     /// The ids of the stored messages that a resumed session must get again: those after `delivered`. Only this leader holds them until the
     /// new manager has them.
-    pub fn entries_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
-        let delivered_entries = self.delivery.delivered_entries(key, delivered);
+    pub fn stored_ids_to_redeliver(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
+        let delivered_entries = self.delivery.delivered_messages(key, delivered);
         let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
         // Redeliveries that an earlier leader recorded may not be in the outbox yet.
         pending_entries
@@ -63,13 +63,13 @@ impl Failover {
     }
 
     /// Proposes to remove the pending redeliveries that their sessions have received.
-    pub fn forget_delivered(self: &Arc<Self>) {
+    pub fn remove_completed_redeliveries(self: &Arc<Self>) {
         let attached = self
-            .sessions_with_entries()
+            .sessions_with_pending_redeliveries()
             .into_iter()
             .filter(|key| !self.state.is_detached(*key) && self.delivery.has_complete_state(*key));
         let redelivery = |key| {
-            let delivered = self.delivery.delivered_entries(key, Sequence(0));
+            let delivered = self.delivery.delivered_messages(key, Sequence(0));
             let to_remove = self.pending_entries(key).into_iter().filter(|entry| delivered.contains(entry.0)).collect();
             Redelivery { key, to_add: Vec::new(), to_remove }
         };
@@ -84,17 +84,17 @@ impl Failover {
     /// Queues earlier leaders' pending redeliveries ahead of new stanzas (P3).
     pub fn redeliver_all(self: &Arc<Self>) {
         self.redeliver_replicated();
-        for key in self.sessions_with_entries() {
+        for key in self.sessions_with_pending_redeliveries() {
             if let Some(account) = self.state.account_of(key) {
                 self.enqueue(&account, Event::Redeliver(key.number));
             }
         }
     }
 
-    fn sessions_with_entries(&self) -> Vec<SessionKey> {
+    fn sessions_with_pending_redeliveries(&self) -> Vec<SessionKey> {
         self.state.read(|state| {
             let with_pending =
-                state.all().filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
+                state.all_records().filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
             with_pending.map(|record| record.session.key).collect()
         })
     }
@@ -122,11 +122,11 @@ mod tests {
             redeliveries.iter().map(|redelivery| redelivery.key.number).collect::<Vec<_>>()
         };
         let redeliveries =
-            [redelivery(1, ENTRIES_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
+            [redelivery(1, IDS_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
         assert_eq!(numbers(first_batch(redeliveries.iter().cloned())), [1, 3]);
         assert_eq!(numbers(first_batch(redeliveries[3..].iter().cloned())), [4]);
         assert_eq!(
-            numbers(first_batch([redelivery(5, 2 * ENTRIES_PER_PROPOSAL)].into_iter())),
+            numbers(first_batch([redelivery(5, 2 * IDS_PER_PROPOSAL)].into_iter())),
             [5],
             "an oversized one is allowed"
         );

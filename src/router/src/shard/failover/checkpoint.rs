@@ -49,7 +49,7 @@ impl Failover {
             let absent: Vec<_> = managers.filter(|name| self.router.managers.link(name).is_none()).collect();
             match absent[..] {
                 [] => Vec::new(),
-                _ => state.all().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
+                _ => state.all_records().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
             }
         });
         // A session's presence frame stays in progress until its echo is delivered, so release it. The next leader refreshes presence.
@@ -92,7 +92,7 @@ impl Failover {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks } =
+        let SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks } =
             progress;
         ToRouter::Announce {
             term,
@@ -113,11 +113,11 @@ impl Failover {
     /// Encodes the checkpoint that is replicated with a resumption, in case the leader is lost before it answers.
     pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
         let key = record.session.key;
-        let (entries, high_water_marks) =
-            (self.delivery.delivered_entries(key, delivered), self.delivery.high_water_marks(key, delivered));
+        let (received_messages, high_water_marks) =
+            (self.delivery.delivered_messages(key, delivered), self.delivery.high_water_marks(key, delivered));
         self.announcement(
             record,
-            SessionProgress { received: delivered, delivered, accepted, sent: accepted, entries, high_water_marks },
+            SessionProgress { received: delivered, delivered, accepted, sent: accepted, received_messages, high_water_marks },
         )
     }
 
@@ -161,7 +161,7 @@ impl Failover {
                         delivered,
                         accepted,
                         sent,
-                        entries: received_messages,
+                        received_messages: received_messages,
                         high_water_marks,
                     };
                     is_restored = self.delivery.restore_checkpoint(key, progress);

@@ -18,19 +18,19 @@ use crate::shard::state::{Command, WindowStart};
 
 /// A leader's in-memory state of the deduplication window.
 #[derive(Debug)]
-pub struct Window {
+pub struct DedupWindow {
     /// The deduplication keys of recent stanzas.
-    pub recent: Arc<DedupTable>,
+    pub dedup_table: Arc<DedupTable>,
     /// When the window last advanced.
     last_advanced: Mutex<Instant>,
     /// The earliest timestamp that the id of a newly stored message may have.
     min_timestamp: AtomicU64,
 }
 
-impl Window {
-    pub fn new(window_start: WindowStart, recent: Arc<DedupTable>) -> Self {
+impl DedupWindow {
+    pub fn new(window_start: WindowStart, dedup_table: Arc<DedupTable>) -> Self {
         Self {
-            recent,
+            dedup_table,
             last_advanced: Mutex::new(clock::instant()),
             min_timestamp: AtomicU64::new(window_start.newest.0),
         }
@@ -56,7 +56,7 @@ impl Failover {
     pub fn advance_window(self: &Arc<Self>, now: Instant) {
         let is_due = self.window.is_due(now);
         if is_due {
-            self.window.recent.rotate();
+            self.window.dedup_table.rotate();
         }
         let (WindowStart { newest, .. }, time) = (self.state.read(|state| state.window_start()), clock::now());
         let at = match newest {

@@ -38,7 +38,7 @@ pub(super) struct Detached {
     /// The detached sessions that no manager holds.
     abandoned: Mutex<BTreeSet<SessionKey>>,
     /// The lost managers that have only hibernating sessions left. Only full-scan sweeps check their sessions.
-    dormant_managers: Mutex<Vec<ManagerName>>,
+    hibernating_only_managers: Mutex<Vec<ManagerName>>,
 }
 
 impl Failover {
@@ -67,15 +67,15 @@ impl Failover {
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
                 records.filter(needs_action).map(|record| record.session.key).take(SESSIONS_PER_SWEEP).collect()
             };
-            match self.are_managers_dormant(&lost) && !is_full_scan {
+            match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
                 true => keys(&mut self.overdue_sessions(now).into_iter().filter_map(|number| state.by_number(number))),
-                false => keys(&mut state.all()),
+                false => keys(&mut state.all_records()),
             }
         })
     }
 
-    fn are_managers_dormant(&self, lost: &[ManagerName]) -> bool {
-        let dormant = self.detached.dormant_managers.lock();
+    fn have_only_hibernating_sessions(&self, lost: &[ManagerName]) -> bool {
+        let dormant = self.detached.hibernating_only_managers.lock();
         lost.iter().all(|name| dormant.contains(name))
     }
 
@@ -85,23 +85,23 @@ impl Failover {
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
             let lost = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now));
             let lost: Vec<_> = lost.cloned().collect();
-            let is_awake = |record: &Record| !self.delivery.is_hibernating(record.session.key);
+            let is_not_hibernating = |record: &Record| !self.delivery.is_hibernating(record.session.key);
             if is_full_scan {
                 let mut dormant = lost.clone();
-                state.all().for_each(|record| dormant.retain(|name| *name != record.manager || !is_awake(record)));
-                *self.detached.dormant_managers.lock() = dormant;
+                state.all_records().for_each(|record| dormant.retain(|name| *name != record.manager || !is_not_hibernating(record)));
+                *self.detached.hibernating_only_managers.lock() = dormant;
             }
             let is_only_on_leader = |record: &&Record| {
                 record.detached().is_some()
                     && self.is_abandoned(record, lost.contains(&record.manager), now)
-                    && is_awake(record)
+                    && is_not_hibernating(record)
             };
             let keys = |records: &mut dyn Iterator<Item = &Record>| {
                 records.filter(is_only_on_leader).map(|record| record.session.key).collect()
             };
-            match self.are_managers_dormant(&lost) && !is_full_scan {
+            match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
                 true => keys(&mut known.iter().filter_map(|key| state.record(*key))),
-                false => keys(&mut state.all()),
+                false => keys(&mut state.all_records()),
             }
         });
         if !abandoned.is_empty() {
@@ -159,7 +159,7 @@ impl Failover {
     /// Whether the session's manager has failed to announce it in time.
     fn is_announcement_overdue(&self, key: SessionKey, manager: &ManagerName, now: Instant) -> bool {
         self.has_announce_timeout_elapsed(now)
-            && self.router.managers.attached_for(manager, now) > Some(ANNOUNCE_TIMEOUT)
+            && self.router.managers.time_since_attach(manager, now) > Some(ANNOUNCE_TIMEOUT)
             && !self.delivery.is_linked(key)
     }
 

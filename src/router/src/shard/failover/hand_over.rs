@@ -29,7 +29,7 @@ const BYTES_PER_CALL: usize = 1024 * 1024;
 
 /// The sessions from the previous leader that are not restored yet, by number. Bounded by that leader's mailboxes.
 #[derive(Debug, Default)]
-pub(super) struct HandedOver(Mutex<BTreeMap<u64, HandedOverSession>>);
+pub(super) struct HandedOverSessions(Mutex<BTreeMap<u64, HandedOverSession>>);
 
 /// Sending sessions, on the old leader.
 impl Failover {
@@ -106,7 +106,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
     };
     let (key, progress) = (
         SessionKey { number, epoch: epoch.0 },
-        SessionProgress { received, delivered, accepted, sent, entries: received_messages, high_water_marks },
+        SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks },
     );
     let mut snapshot = MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
     for frame in frames {

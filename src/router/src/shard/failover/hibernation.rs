@@ -24,7 +24,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// This leader's pending work for hibernating sessions. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
-pub(super) struct Hibernating {
+pub(super) struct HibernatingSessions {
     /// The sessions from earlier leaders whose checkpoints are not restored yet.
     inherited: Mutex<Vec<SessionKey>>,
     /// The sessions with messages to replicate. `Some` while the replication task runs.
@@ -32,7 +32,7 @@ pub(super) struct Hibernating {
 }
 
 /// How long a session has been detached by the wall clock, which is the only one that all leaders share.
-fn detached_for(record: &Record) -> Duration {
+fn time_since_detach(record: &Record) -> Duration {
     let since = record.detached().and_then(|it| it.detached_at);
     Duration::from_millis(since.map_or(0, |since| clock::now().0.saturating_sub(since.0)))
 }
@@ -42,7 +42,7 @@ impl Failover {
     pub(super) fn may_hibernate(&self, record: &Record) -> bool {
         record.resumption.is_some()
             && record.session.slots.get(Slot::HIBERNATES).is_some()
-            && detached_for(record) < self.router.config.hibernation_timeout
+            && time_since_detach(record) < self.router.config.hibernation_timeout
     }
 
     /// Starts a session's hibernation instead of ending it. Returns `false` if the session may not or cannot hibernate.
@@ -85,7 +85,7 @@ impl Failover {
         }
         self.replicate_and_release(&[key]).await;
         // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
-        let to_add = self.delivery.unsent_entries(key);
+        let to_add = self.delivery.unsent_stored_ids(key);
         let redeliveries = (!to_add.is_empty()).then(|| vec![Redelivery { key, to_add, to_remove: Vec::new() }]);
         if let Some(redeliveries) = redeliveries
             && self.state.propose(Command::TrackRedeliveries { redeliveries }).await.is_err()
@@ -104,7 +104,7 @@ impl Failover {
     /// Tells a manager to drop a hibernating session, if the leader's checkpoint supersedes the manager's copy. Returns whether the manager
     /// was told.
     pub fn drop_from_manager(&self, key: SessionKey, link: &ManagerHandle) -> bool {
-        let is_replaced = self.delivery.has_replaced_manager(key);
+        let is_replaced = self.delivery.supersedes_manager_state(key);
         if is_replaced {
             let error = StreamError::new(StreamCondition::ConnectionTimeout)
                 .with_text("The client has stopped acknowledging stanzas. It can resume the session.");
@@ -117,7 +117,7 @@ impl Failover {
     pub fn inherit_hibernating(&self) {
         let is_replicated = |record: &&Record| record.detached().is_some_and(|it| !it.checkpoint.is_empty());
         let keys: Vec<_> = self.state.read(|state| {
-            let records = state.all().filter(is_replicated).filter(|record| self.may_hibernate(record));
+            let records = state.all_records().filter(is_replicated).filter(|record| self.may_hibernate(record));
             records.map(|record| record.session.key).collect()
         });
         keys.iter().for_each(|key| self.delivery.inherit_hibernating(*key));
@@ -145,7 +145,7 @@ impl Failover {
         self.spawn(async move {
             while let Some(mut keys) = this.take_unreplicated().filter(|_| !this.state.ended.is_cancelled()) {
                 this.replicate_and_release(&keys).await;
-                keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.is_awaited(*key));
+                keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
                 // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
                 keys.retain(|key| this.hibernating.unreplicated.lock().get_or_insert_default().insert(*key));
                 if !keys.is_empty() {

@@ -38,7 +38,7 @@ use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 use crate::clock;
 use crate::routing::RouterCore;
 use crate::shard::delivery::Delivery;
-use crate::shard::state::{Replicated, ShardState};
+use crate::shard::state::{ReplicatedState, ShardState};
 
 pub use detached::ExpiryAction;
 pub use resumption::{ResumeRequest, make_resumable_command};
@@ -92,26 +92,26 @@ pub trait Leader: Send + Sync {
 /// The failover logic of one leadership. Each field after `leader` is the state of one submodule.
 pub struct Failover {
     router: Arc<RouterCore>,
-    state: Arc<Replicated>,
+    state: Arc<ReplicatedState>,
     delivery: Arc<Delivery>,
     leader: Weak<dyn Leader>,
     detached: detached::Detached,
-    handed_over: hand_over::HandedOver,
-    hibernating: hibernation::Hibernating,
+    handed_over: hand_over::HandedOverSessions,
+    hibernating: hibernation::HibernatingSessions,
     resumptions: resumption::Resumptions,
     unacked: unarchived::UnackedSessions,
-    pub window: deduplication::Window,
+    pub window: deduplication::DedupWindow,
 }
 
 impl Failover {
     pub fn new(
         router: Arc<RouterCore>,
-        state: Arc<Replicated>,
+        state: Arc<ReplicatedState>,
         delivery: Arc<Delivery>,
-        recent: Arc<DedupTable>,
+        dedup_table: Arc<DedupTable>,
         leader: Weak<dyn Leader>,
     ) -> Self {
-        let window = deduplication::Window::new(state.read(ShardState::window_start), recent);
+        let window = deduplication::DedupWindow::new(state.read(ShardState::window_start), dedup_table);
         let (detached, handed_over, hibernating, resumptions, unacked) = Default::default();
         Self { router, state, delivery, leader, detached, handed_over, hibernating, resumptions, unacked, window }
     }
@@ -124,7 +124,7 @@ impl Failover {
         }
         self.replicate_abandoned(now, is_full_scan);
         if is_full_scan {
-            self.forget_delivered();
+            self.remove_completed_redeliveries();
         }
         self.drop_confirmed();
         self.advance_window(now);

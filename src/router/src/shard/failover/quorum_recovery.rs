@@ -36,12 +36,12 @@ pub fn state_from_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let log_unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
     };
-    let remains = host.read_surviving_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
-    let state = match remains.snapshot {
+    let surviving = host.read_surviving_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
+    let state = match surviving.snapshot {
         Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| log_unreadable(error)).ok()?,
         None => ShardState::default(),
     };
-    Some(apply_commands(state, remains.commands, group)).filter(is_initialised)
+    Some(apply_commands(state, surviving.commands, group)).filter(is_initialised)
 }
 
 fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -> ShardState {
@@ -87,7 +87,7 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
         records,
         departed,
     };
-    let records: Vec<Record> = surviving.all().cloned().collect();
+    let records: Vec<Record> = surviving.all_records().cloned().collect();
     let departed: Vec<_> = surviving.all_departed().cloned().collect();
     let mut commands: Vec<_> =
         records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
@@ -104,11 +104,11 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
 impl Failover {
     /// Builds a placeholder for a session that a manager has announced but quorum recovery has lost, so that its contacts can get
     /// unavailable presence. `None` after a new bootstrap, because the contacts then log in again too.
-    pub fn lost_session(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
+    pub fn lost_session_placeholder(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
         let has_survived = |state: &ShardState| state.by_number(key.number).is_some() || state.departed(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
         if !is_recovered
-            || key.number > self.state.max_earlier_session()
+            || key.number > self.state.max_session_of_earlier_generations()
             || self.state.read(|state| has_survived(state))
         {
             return None;

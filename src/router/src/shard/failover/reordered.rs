@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError};
 
 use super::Failover;
 use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
-use crate::shard::delivery::{OrphanedStanzas, Unconfirmed, outlives_session};
+use crate::shard::delivery::{OrphanedStanzas, Unconfirmed, is_rerouted_on_session_end};
 
 /// How long a live manager may take to reconnect to a router.
 const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,23 +20,23 @@ const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Whether this leader has the only copy of a message: it is not archived, and no sender will retransmit it.
 fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
-    let is_message = outlives_session(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
+    let is_message = is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
     is_message && !guard.is_awaited() && (stanza.stored_id() == 0 || !is_archived())
 }
 
 impl Failover {
     /// Removes the messages that exist nowhere else from `orphaned`, and sends them to the next leader to bounce. Messages already sent to
     /// a live manager are not bounced.
-    pub fn extract_reordered(&self, leftover: &mut OrphanedStanzas) {
-        let record = self.state.read(|state| state.record(leftover.key).cloned());
+    pub fn extract_reordered(&self, orphaned: &mut OrphanedStanzas) {
+        let record = self.state.read(|state| state.record(orphaned.key).cloned());
         let Some(record) = record else { return };
         let account = record.session.jid.to_bare();
         let mut to_bounce = Vec::new();
-        for (index, it) in std::mem::take(&mut leftover.stanzas).into_iter().enumerate() {
+        for (index, it) in std::mem::take(&mut orphaned.stanzas).into_iter().enumerate() {
             if !is_only_copy(&it, &account) {
-                leftover.stanzas.push(it);
+                orphaned.stanzas.push(it);
             } else if it.other_holders == 0 {
-                to_bounce.push((index < leftover.sent, with_duplicate_flag(it.stanza)));
+                to_bounce.push((index < orphaned.sent, with_duplicate_flag(it.stanza)));
             }
         }
         if to_bounce.is_empty() {

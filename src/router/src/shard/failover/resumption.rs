@@ -79,7 +79,7 @@ enum RefusalReason {
     /// A later request has resumed the session.
     Superseded,
     /// The client acknowledged more than was sent.
-    TooMany(HandledCountTooHigh),
+    HandledCountTooHigh(HandledCountTooHigh),
 }
 
 impl RefusalReason {
@@ -96,7 +96,7 @@ impl RefusalReason {
             RefusalReason::Revoked => ("revoked", failed(Condition::NotAuthorized)),
             RefusalReason::AccessCheckFailed => ("unchecked", failed(Condition::ResourceConstraint)),
             RefusalReason::Superseded => ("superseded", failed(Condition::Conflict)),
-            RefusalReason::TooMany(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
+            RefusalReason::HandledCountTooHigh(too_many) => ("handled_count_too_high", Refusal::TooMany(too_many)),
         }
     }
 }
@@ -109,7 +109,7 @@ impl ResumeRequest {
     fn refuse(&self, failover: &Failover, account: &BareJid, reason: RefusalReason) {
         let (reason, refusal) = reason.describe();
         tracing::info!(%account, shard = %failover.state.shard, session = self.number, reason, "resumption refused");
-        failover.router.metrics.resumption_refused(reason);
+        failover.router.metrics.count_refused_resumption(reason);
         self.answer(Err(refusal));
     }
 
@@ -165,7 +165,7 @@ pub(super) struct Resumptions {
 
 impl Failover {
     /// Numbers a resumption request. A later request supersedes an earlier one.
-    pub fn next_attempt(&self) -> u64 {
+    pub fn next_resume_attempt(&self) -> u64 {
         self.resumptions.attempts.fetch_add(1, Ordering::Relaxed) + 1
     }
 
@@ -207,7 +207,7 @@ impl Failover {
             // Only messages were replicated, so presence must be refreshed.
             self.refresh_presence(key);
         }
-        let settled = timeout(SETTLE_TIMEOUT, self.settle(key)).await;
+        let settled = timeout(SETTLE_TIMEOUT, self.fence_and_wait_until_settled(key)).await;
         match settled {
             Ok(true) => self.enqueue(&account, Event::Resume { key, resume }),
             Ok(false) => {
@@ -231,7 +231,7 @@ impl Failover {
     }
 
     /// Fences the session's old stream and waits for its frames to finish. Returns `false` if no node knows its inbound count any more.
-    async fn settle(self: &Arc<Self>, key: SessionKey) -> bool {
+    async fn fence_and_wait_until_settled(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
             // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
             let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
@@ -260,7 +260,7 @@ impl Failover {
 
     /// Moves a settled session to the new stream, and answers the resumption request.
     pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: ResumeRequest) {
-        if !self.router.managers.is_newest(&resume.manager) {
+        if !self.router.managers.is_newest_link(&resume.manager) {
             return; // The manager has repeated the request over a newer link, and may already be using that one.
         }
         let Some((newest, resumption)) = self.find_resumable(account, &resume) else {
@@ -283,14 +283,14 @@ impl Failover {
             self.detach(account, key).await;
             self.delivery.on_stream_ended(key);
             self.close_old_stream(old_record);
-            return resume.refuse(self, account, RefusalReason::TooMany(too_many));
+            return resume.refuse(self, account, RefusalReason::HandledCountTooHigh(too_many));
         }
         let delivered = Sequence(counters.acknowledged());
         // Replicate first: until the new manager has the retransmitted stanzas, only this leader holds them.
         if !self.replicate_unacked(&[key], delivered).await {
             return self.router.redirect(self.state.shard, &resume.manager, resume.request);
         }
-        let pending_entries = self.entries_to_redeliver(key, delivered);
+        let pending_entries = self.stored_ids_to_redeliver(key, delivered);
         let checkpoint = self.resumption_checkpoint(&old_record, settled.accepted, delivered);
         let command = Command::Resume {
             key,
@@ -302,7 +302,7 @@ impl Failover {
         };
         match self.state.propose(command).await {
             Ok(Outcome::Resumed { session }) => {
-                self.take_over(session, &resumption, &resume, (settled, delivered));
+                self.attach_new_stream(session, &resumption, &resume, (settled, delivered));
                 if old_record.session.key != session {
                     self.close_old_stream(old_record);
                 }
@@ -313,7 +313,7 @@ impl Failover {
         }
     }
 
-    fn take_over(
+    fn attach_new_stream(
         self: &Arc<Self>,
         key: SessionKey,
         resumption: &Resumption,
@@ -340,7 +340,7 @@ impl Failover {
             received_before: Sequence(resumption.received_before),
             delivered,
             sent_before: Sequence(resumption.sent_before),
-            received_messages: self.delivery.delivered_entries(key, delivered),
+            received_messages: self.delivery.delivered_messages(key, delivered),
             high_water_marks: self.delivery.high_water_marks(key, delivered),
         }));
         if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt, delivered) {

@@ -91,7 +91,7 @@ impl Failover {
     /// Redelivers the replicated messages when a leadership begins. Sessions skip duplicates.
     pub fn redeliver_replicated(self: &Arc<Self>) {
         let sessions: Vec<_> = self.state.read(|state| {
-            let records = state.all().filter(|record| has_replicated_data(record));
+            let records = state.all_records().filter(|record| has_replicated_data(record));
             records.map(|record| (record.session.key, replicated_messages(record).to_vec())).collect()
         });
         for (key, messages) in sessions {

@@ -43,7 +43,7 @@ impl ShardLeader {
     /// Accepts a routed stanza or broadcast. Returns `false` if it must go to the next leader instead.
     pub fn accept_forward(self: &Arc<Self>, forward: Forward) -> bool {
         match forward {
-            Forward::Single(arrived) => self.accept_stanza(arrived),
+            Forward::Single(routed) => self.accept_stanza(routed),
             Forward::Broadcast(broadcast) => match self.broadcast(&broadcast) {
                 Ok(()) => {
                     broadcast.guard.done();
@@ -59,13 +59,13 @@ impl ShardLeader {
         }
     }
 
-    fn accept_stanza(self: &Arc<Self>, arrived: RoutedStanza) -> bool {
-        let Some(to) = self.router.engine().recipient(&arrived.stanza) else {
+    fn accept_stanza(self: &Arc<Self>, routed: RoutedStanza) -> bool {
+        let Some(to) = self.router.engine().recipient(&routed.stanza) else {
             // The route was removed while the stanza was on its way.
-            self.router.fail(arrived, &Condition::RemoteServerNotFound.into());
+            self.router.fail(routed, &Condition::RemoteServerNotFound.into());
             return true;
         };
-        match self.submit(&to, Work::Inbound(arrived)) {
+        match self.submit(&to, Work::Inbound(routed)) {
             Ok(()) => {}
             Err(SubmitError::LeadershipEnded(work)) => {
                 self.forward_to_next_leader(*work);
@@ -74,8 +74,8 @@ impl ShardLeader {
             Err(SubmitError::QueueFull(work)) => self.refuse(match *work {
                 // Send the error under the guard of the client's frame, so that the frame is never acked while its error is lost with this
                 // router.
-                Work::Inbound(arrived) => {
-                    Work::Inbound(RoutedStanza { guard: arrived.guard.remove_from_lane(), ..arrived })
+                Work::Inbound(routed) => {
+                    Work::Inbound(RoutedStanza { guard: routed.guard.remove_from_lane(), ..routed })
                 }
                 work => work,
             }),

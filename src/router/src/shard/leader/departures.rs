@@ -11,7 +11,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
 use super::{ShardLeader, Work};
-use crate::shard::delivery::{EndedSession, outlives_session};
+use crate::shard::delivery::{EndedSession, is_rerouted_on_session_end};
 use crate::shard::state::{Command, Departed};
 
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
@@ -43,16 +43,16 @@ impl ShardLeader {
     /// Ends the detached sessions that have queued messages, and waits until those are stored as offline messages.
     pub async fn end_detached_sessions(self: &Arc<Self>) {
         let mut sessions: Vec<_> = self.state.read(|state| {
-            let detached = state.all().filter(|record| record.detached().is_some());
+            let detached = state.all_records().filter(|record| record.detached().is_some());
             detached.map(|record| (record.session.jid.to_bare(), record.session.key)).collect()
         });
-        sessions.retain(|(_, key)| self.delivery.unacked(*key).iter().any(|stanza| outlives_session(stanza)));
+        sessions.retain(|(_, key)| self.delivery.unacked(*key).iter().any(|stanza| is_rerouted_on_session_end(stanza)));
         for (account, key) in &sessions {
             let error = StreamError::new(StreamCondition::SystemShutdown);
             self.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
         }
         for (account, key) in sessions {
-            while self.state.session(key).is_some() || !self.queues.may_bypass(account.as_str(), |_| true) {
+            while self.state.session(key).is_some() || !self.queues.may_bypass_queue(account.as_str(), |_| true) {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
@@ -94,7 +94,7 @@ impl ShardLeader {
         self.spawn(async move {
             if leader.state.propose(Command::ForgetDeparted { keys: notified.clone() }).await.is_ok() {
                 for key in notified {
-                    leader.delivery.forget(key);
+                    leader.delivery.discard_late_stanzas(key);
                     leader.departures.0.lock().remove(&key);
                 }
             }

@@ -56,8 +56,8 @@ impl ShardLeader {
     }
 
     pub(super) fn start_runner(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
-        if let Some(rest) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
-            self.spawn(rest);
+        if let Some(remaining) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
+            self.spawn(remaining);
         }
     }
 
@@ -87,9 +87,9 @@ impl ShardLeader {
         if !backlogged.hibernating.is_empty() {
             self.failover.replicate_hibernating_messages(&backlogged.hibernating);
         }
-        let over_share = backlogged.with_backlog.into_iter().filter(|key| self.overflows_account(*key));
+        let over_account_limit = backlogged.with_backlog.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
         for key in
-            backlogged.overflowing.into_iter().chain(over_share).filter(|key| !self.failover.begin_hibernation(*key))
+            backlogged.overflowing.into_iter().chain(over_account_limit).filter(|key| !self.failover.begin_hibernation(*key))
         {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.count_outbox_overflow();
@@ -157,7 +157,7 @@ impl FrameOwner for ShardLeader {
                 Arc::make_mut(&mut answer).set_dedup_key(dedup_key);
             }
             if must_wait {
-                let guard = AckGuard::of_session(&self, ingress, Trace::NONE);
+                let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
                 self.deliver(&[key], &answer, &guard);
                 return guard.done();
             }

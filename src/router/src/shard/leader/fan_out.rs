@@ -45,13 +45,13 @@ impl ShardLeader {
         };
         // Without capacity for probes the presence is delivered, because it is usually still true.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
-        let should_probe = is_presence && self.router.lanes.has_room_for_probes(recipients.len());
+        let should_probe = is_presence && self.router.lanes.has_capacity_for_probes(recipients.len());
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             self.deliver_broadcast(&with_duplicate_flag(stanza.clone()), recipients, guard)?;
         } else if should_probe {
             // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
-            sessions.for_each(|key| self.delivery.await_last(key.number, guard));
+            sessions.for_each(|key| self.delivery.await_last_stanza(key.number, guard));
         } else {
             self.deliver_broadcast(stanza, recipients, guard)?;
         }
@@ -72,7 +72,7 @@ impl ShardLeader {
         for (recipient, targets) in recipients.iter().zip(self.targets(stanza, recipients)) {
             match targets {
                 Targets::None => {}
-                Targets::Sessions(keys) if self.may_bypass(recipient, &keys, stanza) => direct.extend(keys),
+                Targets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => direct.extend(keys),
                 Targets::Sessions(_) | Targets::Account => queued.push(recipient),
             }
         }
@@ -108,14 +108,14 @@ impl ShardLeader {
 
     /// Whether a stanza may skip the account's queue and go straight to its sessions: no earlier stanza is queued, and no module has to see
     /// it.
-    fn may_bypass(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
+    fn may_bypass_queue(&self, recipient: &Jid, sessions: &[SessionKey], stanza: &Envelope) -> bool {
         // A notification for a slow client goes through the queue, where its sender's share of the outbox is checked.
         let is_notification = stanza.kind == StanzaType::Message(MessageType::Headline);
         if is_notification && sessions.iter().any(|key| self.delivery.is_slow_reader(*key)) {
             return false;
         }
         let (engine, mut is_watched) = (self.router.engine(), false);
-        let is_admitted = self.queues.may_bypass(recipient.bare_str(), |account| {
+        let is_admitted = self.queues.may_bypass_queue(recipient.bare_str(), |account| {
             is_watched = engine.watches_broadcast(account, stanza);
             engine.admits_broadcast(account, stanza)
         });

@@ -9,7 +9,7 @@ use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
 use super::{ShardLeader, Work};
-use crate::routing::overloaded;
+use crate::routing::account_overloaded_error;
 use crate::routing::queued::Forward;
 use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
 use crate::shard::delivery::Unconfirmed;
@@ -19,11 +19,11 @@ impl ShardLeader {
     pub fn forward_to_next_leader(&self, work: Work) {
         match work {
             // Dropping the guard makes the lane retransmit it, in order.
-            Work::Inbound(arrived) if arrived.guard.will_be_retransmitted() => {}
-            Work::Inbound(arrived) => self.forward_stanza(arrived),
-            Work::Stored(durable) => {
-                if let Some(arrived) = durable.into_arrived() {
-                    self.forward_to_next_leader(Work::Inbound(arrived));
+            Work::Inbound(routed) if routed.guard.will_be_retransmitted() => {}
+            Work::Inbound(routed) => self.forward_stanza(routed),
+            Work::WriteCompleted(write) => {
+                if let Some(routed) = write.into_routed_stanza() {
+                    self.forward_to_next_leader(Work::Inbound(routed));
                 }
             }
             // The manager retransmits these to the next leader.
@@ -35,7 +35,7 @@ impl ShardLeader {
             Work::Failover(_) | Work::LostSessionAnnounced { .. } => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.
             Work::FlushOffline | Work::Timer(_) => {}
-            Work::Admit { manager, request, .. }
+            Work::AdmitLogin { manager, request, .. }
             | Work::Bind { manager, request, .. }
             | Work::Register { manager, request, .. } => {
                 self.router.redirect(self.shard, &manager, request);
@@ -68,20 +68,20 @@ impl ShardLeader {
     /// Rejects an event because its account's queue is full.
     pub fn refuse(&self, work: Work) {
         self.router.metrics.count_refused_event(match work {
-            Work::Inbound(arrived) => {
-                self.router.fail(arrived, &overloaded());
+            Work::Inbound(routed) => {
+                self.router.fail(routed, &account_overloaded_error());
                 "stanza"
             }
             Work::Bind { manager, request, .. } => {
-                manager.send(ToManager::Bound { request, result: Err(overloaded()) });
+                manager.send(ToManager::Bound { request, result: Err(account_overloaded_error()) });
                 "bind"
             }
-            Work::Admit { manager, request, .. } => {
-                self.router.send_verdict(&manager, request, crate::routing::TEMPORARY_AUTH_FAILURE, None);
+            Work::AdmitLogin { manager, request, .. } => {
+                self.router.send_login_verdict(&manager, request, crate::routing::TEMPORARY_AUTH_FAILURE, None);
                 "login"
             }
             Work::Register { manager, request, stanza } => {
-                if let Some(stanza) = stanza.error(&overloaded()) {
+                if let Some(stanza) = stanza.error(&account_overloaded_error()) {
                     manager.send(ToManager::Registered { request, stanza: Arc::new(stanza) });
                 }
                 "register"
@@ -105,15 +105,15 @@ impl ShardLeader {
         // A roster push has no `from`, and is dropped. The client gets the change when it next reads the roster.
         for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A carbon copy is not requeued, because it is made again when its original is retransmitted.
-            let is_welcome = stanza.flags.has(Flags::JOIN_RESPONSE);
-            if guard.is_awaited() && (is_welcome || !stanza.flags.has(Flags::COPY)) {
+            let is_join_response = stanza.flags.has(Flags::JOIN_RESPONSE);
+            if guard.is_awaited() && (is_join_response || !stanza.flags.has(Flags::COPY)) {
                 self.router.requeue_unconfirmed(self.shard, stanza, guard);
                 continue;
             }
             match stanza.kind {
                 StanzaType::Presence(PresenceType::Available | PresenceType::Unavailable) => {
                     to_probe.extend(stanza.from.as_ref().map(|from| self.probe_target(from)));
-                    if !is_welcome {
+                    if !is_join_response {
                         continue;
                     }
                 }
@@ -123,7 +123,7 @@ impl ShardLeader {
             }
             let stanza = Arc::new(Arc::unwrap_or_clone(stanza).with_to(session.jid.clone()));
             // Otherwise the guard is dropped, so that the other router retransmits.
-            let guard = if guard.session_frame().is_some() { guard } else { AckGuard::none() };
+            let guard = if guard.session_ingress_id().is_some() { guard } else { AckGuard::none() };
             // The manager may have it already, if its link was lost.
             self.router
                 .lanes
@@ -153,7 +153,7 @@ impl ShardLeader {
         }
     }
 
-    fn forward_stanza(&self, arrived: RoutedStanza) {
-        self.router.forward(self.shard, Forward::Single(arrived));
+    fn forward_stanza(&self, routed: RoutedStanza) {
+        self.router.forward(self.shard, Forward::Single(routed));
     }
 }

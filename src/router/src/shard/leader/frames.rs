@@ -29,13 +29,13 @@ impl ShardLeader {
         let key = sender.key;
         let (session, epoch) = (SessionId { shard: self.shard, number: key.number }, Epoch(key.epoch));
         let ingress = IngressId { session, epoch, sequence, part: 0 };
-        let guard = || AckGuard::of_session(self, ingress, Trace::NONE);
+        let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {
             Inbound::Stanza(mut stanza, trace) => {
                 if is_repeated {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);
                 }
-                let guard = AckGuard::of_session(self, ingress, trace);
+                let guard = AckGuard::for_session(self, ingress, trace);
                 return self.inspect(&sender.jid, stanza, move |leader, sender, decision| {
                     let work = match decision {
                         Decision::Pass(stanza) => {
@@ -50,7 +50,7 @@ impl ShardLeader {
             Inbound::Resumable(resumable) => Work::MakeResumable { session: key, sequence, resumable, guard: guard() },
             Inbound::Ended(reason) => {
                 let reported_by = manager.map(|manager| (manager.clone(), sequence));
-                return self.submit_after_held(
+                return self.submit_after_inspections(
                     &sender.jid,
                     Work::StreamEnded { session: session.number, epoch, reason, reported_by },
                 );

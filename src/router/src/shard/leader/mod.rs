@@ -21,13 +21,13 @@ mod events;
 mod fan_out;
 mod forwarding;
 mod frames;
-mod held;
+mod inspections;
 mod offline;
 mod peer_calls;
 mod ports;
 mod process;
 mod queues;
-mod shares;
+mod outbox_limits;
 mod work;
 mod writes;
 
@@ -51,7 +51,7 @@ use crate::raft::Group;
 use crate::routing::RouterCore;
 use crate::shard::delivery::Delivery;
 use crate::shard::failover::Failover;
-use crate::shard::state::{Replicated, ShardMachine};
+use crate::shard::state::{ReplicatedState, ShardMachine};
 
 pub use events::SubmitError;
 pub use fan_out::NotLeading;
@@ -69,13 +69,13 @@ const END_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct ShardLeader {
     pub router: Arc<RouterCore>,
     pub shard: ShardId,
-    pub state: Arc<Replicated>,
+    pub state: Arc<ReplicatedState>,
     pub delivery: Arc<Delivery>,
     pub failover: Arc<Failover>,
     lifecycle: Lifecycle,
     queues: Queues,
     departures: departures::Departures,
-    held: held::HeldStanzas,
+    inspections: inspections::PendingInspections,
     offline: offline::DeferredFlushes,
     writes: writes::Writes,
     pub peers: Peers,
@@ -98,16 +98,16 @@ struct Lifecycle {
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
     pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
-        let (shard, recent) = (ShardId(fence.shard), Arc::<DedupTable>::default());
+        let (shard, dedup_table) = (ShardId(fence.shard), Arc::<DedupTable>::default());
         let bootstrap_generation =
             router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
-        let state = Arc::new(Replicated { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
-        let delivery = Arc::new(Delivery::new(shard, state.term(), recent.clone()));
+        let state = Arc::new(ReplicatedState { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
+        let delivery = Arc::new(Delivery::new(shard, state.term(), dedup_table.clone()));
         let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
         let (quorum_since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
-            peers: Peers::new(router.clone(), fence, state.ended.clone(), recent.clone()),
-            failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), recent, leader.clone())),
+            peers: Peers::new(router.clone(), fence, state.ended.clone(), dedup_table.clone()),
+            failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), dedup_table, leader.clone())),
             lifecycle: Lifecycle {
                 quorum_since,
                 is_transferring,
@@ -118,7 +118,7 @@ impl ShardLeader {
             },
             queues: Queues::default(),
             departures: Default::default(),
-            held: Default::default(),
+            inspections: Default::default(),
             offline: Default::default(),
             writes: Default::default(),
             router,
@@ -178,18 +178,18 @@ impl ShardLeader {
         }
         self.state.ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
-        let (leftovers, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
+        let (all_orphaned, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
         // Runs in a separate router task, so that the router can meanwhile learn who leads next.
         let (failover, handed_over) = (self.failover.clone(), self.lifecycle.sessions_handed_over.clone());
         self.router.spawn(async move {
             failover.hand_over(snapshots).await;
             handed_over.cancel();
         });
-        for mut leftover in leftovers {
+        for mut orphaned in all_orphaned {
             if may_be_deposed {
-                self.failover.extract_reordered(&mut leftover);
+                self.failover.extract_reordered(&mut orphaned);
             }
-            self.forward_unsent(leftover.key, leftover.stanzas);
+            self.forward_unsent(orphaned.key, orphaned.stanzas);
         }
         self.set_phase(Phase::Ended);
         if may_be_deposed {

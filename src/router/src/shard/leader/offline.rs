@@ -23,20 +23,20 @@ const ACCOUNTS_PER_QUERY: usize = 1_024;
 /// The accounts whose flush of offline messages waits for the database or for a resumption. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct DeferredFlushes {
-    until_store_is_back: Mutex<BTreeSet<BareJid>>,
-    until_client_is_back: Mutex<BTreeSet<BareJid>>,
+    awaiting_store: Mutex<BTreeSet<BareJid>>,
+    awaiting_resumption: Mutex<BTreeSet<BareJid>>,
 }
 
 impl ShardLeader {
     #[cfg(test)]
     pub fn is_flush_deferred(&self, account: &BareJid) -> bool {
-        self.offline.until_client_is_back.lock().contains(account)
+        self.offline.awaiting_resumption.lock().contains(account)
     }
 
     /// Flushes the offline messages of all available accounts when a leadership begins, in case the previous leader did not finish.
     pub fn flush_all_offline(self: &Arc<Self>) {
         let mut recipients: Vec<BareJid> = self.state.read(|state| {
-            let recipients = state.all().filter(|record| record.session.accepts_messages());
+            let recipients = state.all_records().filter(|record| record.session.accepts_messages());
             recipients.map(|record| record.session.jid.to_bare()).collect()
         });
         if recipients.is_empty() {
@@ -55,7 +55,7 @@ impl ShardLeader {
     pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
         let (is_first, is_new) = match error {
             StoreError::Unavailable(_) => {
-                let mut deferred = self.offline.until_store_is_back.lock();
+                let mut deferred = self.offline.awaiting_store.lock();
                 (deferred.is_empty(), deferred.insert(account.clone()))
             }
             _ => (false, true),
@@ -71,7 +71,7 @@ impl ShardLeader {
                 while leader.state.ended.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await.is_some() {
                     let answer = leader.state.ended.run_until_cancelled(leader.router.store.ping()).await;
                     if matches!(answer, Some(Ok(()))) {
-                        let deferred = std::mem::take(&mut *leader.offline.until_store_is_back.lock());
+                        let deferred = std::mem::take(&mut *leader.offline.awaiting_store.lock());
                         return deferred
                             .iter()
                             .for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
@@ -94,14 +94,14 @@ impl ShardLeader {
         if !are_detached() {
             return false;
         }
-        self.offline.until_client_is_back.lock().insert(account.clone());
+        self.offline.awaiting_resumption.lock().insert(account.clone());
         // A session may have been resumed just before the insert.
-        are_detached() || !self.offline.until_client_is_back.lock().remove(account)
+        are_detached() || !self.offline.awaiting_resumption.lock().remove(account)
     }
 
     /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.
     pub fn resume_offline_flush(self: &Arc<Self>, account: &BareJid) {
-        if self.offline.until_client_is_back.lock().remove(account) {
+        if self.offline.awaiting_resumption.lock().remove(account) {
             self.submit_or_refuse(account, Work::FlushOffline);
         }
     }

@@ -52,7 +52,7 @@ impl ShardLeader {
         self.clone()
     }
 
-    pub fn peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
+    pub fn handle_peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
         if let Some((caller, stanzas)) = self.federation().serve(queue, caller, call) {
             self.receive_from_peer(caller, stanzas);
         }
@@ -61,7 +61,7 @@ impl ShardLeader {
     /// Routes a batch of stanzas from another server or a component, and replies when all of them are processed.
     fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Batch) {
         let (done, completion) = oneshot::channel();
-        let (guard, engine) = (AckGuard::of_peer(self, done), self.router.engine().clone());
+        let (guard, engine) = (AckGuard::for_peer(self, done), self.router.engine().clone());
         self.router.metrics.peers.count("received", stanzas.len());
         for (ingress, stanza) in stanzas {
             // The domain may have been denied since its stream began.

@@ -50,7 +50,7 @@ pub struct ShardPorts<'a> {
     guard: AckGuard,
     /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
     frame: Option<IngressId>,
-    parts: AtomicU32,
+    routed_parts: AtomicU32,
     /// The id of the frame with which the event's stanza entered the cluster.
     ingress: Option<IngressId>,
     /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
@@ -83,8 +83,8 @@ impl<'a> ShardPorts<'a> {
         frame: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
-        let (parts, is_stored, has_lost_leadership, has_successor) = Default::default();
-        Self { leader, guard, frame, ingress, parts, is_stored, has_lost_leadership, has_successor }
+        let (routed_parts, is_stored, has_lost_leadership, has_successor) = Default::default();
+        Self { leader, guard, frame, ingress, routed_parts, is_stored, has_lost_leadership, has_successor }
     }
 
     pub fn is_stored(&self) -> bool {
@@ -100,7 +100,7 @@ impl<'a> ShardPorts<'a> {
 
     /// How many stanzas the event has routed.
     pub fn routed_count(&self) -> usize {
-        self.parts.load(Ordering::Relaxed) as usize
+        self.routed_parts.load(Ordering::Relaxed) as usize
     }
 
     /// Ends the event. Returns `false` if the leadership had ended, so that the next leader must process the event.
@@ -129,8 +129,8 @@ impl<'a> ShardPorts<'a> {
     }
 
     /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
-    fn next_part(&self) -> Option<IngressId> {
-        let part = self.parts.fetch_add(1, Ordering::Relaxed);
+    fn next_ingress_id(&self) -> Option<IngressId> {
+        let part = self.routed_parts.fetch_add(1, Ordering::Relaxed);
         self.frame.map(|ingress| IngressId { part, ..ingress })
     }
 }
@@ -142,7 +142,7 @@ impl ClockPorts for ShardPorts<'_> {
     }
 
     fn count(&self, module: &'static str, event: &'static str, times: u64) {
-        self.leader.router.metrics.module_event(module, event, times);
+        self.leader.router.metrics.count_module_event(module, event, times);
     }
 
     fn random_id(&self) -> String {
@@ -246,7 +246,7 @@ impl RoutingPorts for ShardPorts<'_> {
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
-                router.route(RoutedStanza { stanza, ingress: self.next_part(), guard: self.guard.clone_for_routing() });
+                router.route(RoutedStanza { stanza, ingress: self.next_ingress_id(), guard: self.guard.clone_for_routing() });
             }
         }
     }
@@ -299,7 +299,7 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn recent(&self) -> &DedupTable {
-        &self.leader.failover.window.recent
+        &self.leader.failover.window.dedup_table
     }
 }
 
@@ -311,7 +311,7 @@ impl OfflinePorts for ShardPorts<'_> {
             .leader
             .state
             .read(|state| state.records(account).filter(is_detached).map(|record| record.session.key).collect());
-        self.leader.delivery.share(&detached)
+        self.leader.delivery.share_messages(&detached)
     }
 
     fn has_capacity(&self, sessions: &[SessionKey]) -> bool {
@@ -357,11 +357,11 @@ impl StorePorts for ShardPorts<'_> {
         &*self.leader.router.store
     }
 
-    fn log(&self, account: &BareJid, changes: Vec<Change>, logged: WriteContinuation) {
+    fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation) {
         self.is_stored.store(true, Ordering::Relaxed);
         // After the leadership has ended, the changes must not mark an undelivered offline message as delivered.
         let changes = if self.has_lost_leadership.load(Ordering::Relaxed) { Vec::new() } else { changes };
-        self.leader.store_messages(account, changes, logged, self.ingress, &self.guard);
+        self.leader.store_messages(account, changes, continuation, self.ingress, &self.guard);
     }
 
     fn fence(&self) -> Fence {

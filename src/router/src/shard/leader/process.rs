@@ -28,8 +28,8 @@ use crate::shard::state::{Command, Outcome};
 pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     match work {
         Work::Outbound { ingress, stanza, guard } => process_outbound(leader, account, ingress, stanza, guard).await,
-        Work::Inbound(arrived) => process_inbound(leader, account, arrived).await,
-        Work::Stored(durable) => writes::process_completed_write(leader, account, *durable).await,
+        Work::Inbound(routed) => process_inbound(leader, account, routed).await,
+        Work::WriteCompleted(write) => writes::process_completed_write(leader, account, *write).await,
         // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for every message.
         other => Box::pin(process_other(leader, account, other)).await,
     }
@@ -39,7 +39,7 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
 async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     let engine = leader.router.engine();
     match work {
-        Work::Outbound { .. } | Work::Inbound(_) | Work::Stored(_) => {}
+        Work::Outbound { .. } | Work::Inbound(_) | Work::WriteCompleted(_) => {}
         Work::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
             // Otherwise the leadership has ended, and the frame is retransmitted.
@@ -48,13 +48,13 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
             }
         }
         // The manager has repeated the request over a newer link, and may already have the answer.
-        Work::Bind { manager, .. } if !leader.router.managers.is_newest(&manager) => {}
-        Work::Admit { manager, request, verified } => {
+        Work::Bind { manager, .. } if !leader.router.managers.is_newest_link(&manager) => {}
+        Work::AdmitLogin { manager, request, verified } => {
             let ports = ShardPorts::new(leader);
-            let verdict = engine.admit(account, *verified, &ports).await;
-            let generation = engine.admitted_generation(account).filter(|_| matches!(verdict, Verdict::Granted(_)));
+            let login_result = engine.admit(account, *verified, &ports).await;
+            let generation = engine.admitted_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
             match ports.finish() {
-                true => leader.router.send_verdict(&manager, request, verdict, generation),
+                true => leader.router.send_login_verdict(&manager, request, login_result, generation),
                 false => leader.router.redirect(leader.shard, &manager, request),
             }
         }
@@ -185,30 +185,30 @@ async fn process_outbound(
     }
 }
 
-async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, arrived: RoutedStanza) {
+async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, routed: RoutedStanza) {
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
-        return leader.federation().send(&account.jid, arrived);
+        return leader.federation().send(&account.jid, routed);
     }
-    let RoutedStanza { stanza, ingress, guard } = arrived;
+    let RoutedStanza { stanza, ingress, guard } = routed;
     if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
         return guard.done();
     }
     let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
-    if dedup_id.is_some_and(|(dedup_key, sequence)| is_handled(leader, &account.jid, &stanza, dedup_key, sequence)) {
+    if dedup_id.is_some_and(|(dedup_key, sequence)| is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)) {
         leader.router.metrics.count_duplicate();
         // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
             None => {
-                ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last(it.key.number, &guard))
+                ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last_stanza(it.key.number, &guard))
             }
         }
         ports.finish();
         return guard.done();
     }
-    if let Err(error) = leader.check_outbox_share(&account.jid, &stanza) {
+    if let Err(error) = leader.check_sender_outbox_limit(&account.jid, &stanza) {
         ports.finish();
         return leader.router.fail(RoutedStanza { stanza, ingress, guard }, &error);
     }
@@ -219,14 +219,14 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, arriv
     }
     // The engine deduplicates the stanzas that it has stored or queued.
     if let Some((dedup_key, sequence)) = dedup_id.filter(|_| !is_stored) {
-        leader.failover.window.recent.record_latest(dedup_key, sequence);
+        leader.failover.window.dedup_table.record_latest(dedup_key, sequence);
     }
     guard.done();
 }
 
 /// Whether a stanza is a duplicate, or has been superseded.
-fn is_handled(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, dedup_key: KeyHash, sequence: u64) -> bool {
-    let Some(newest) = leader.failover.window.recent.newest(dedup_key) else { return false };
+fn is_duplicate_or_superseded(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, dedup_key: KeyHash, sequence: u64) -> bool {
+    let Some(newest) = leader.failover.window.dedup_table.newest(dedup_key) else { return false };
     // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
@@ -244,10 +244,10 @@ fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingr
     match stanza.kind {
         // One key per sender, so that an older presence cannot replace a newer one.
         StanzaType::Presence(_) if stanza.is_ephemeral() => {
-            leader.failover.window.recent.hash_key((&stanza.from, &stanza.to, session))
+            leader.failover.window.dedup_table.hash_key((&stanza.from, &stanza.to, session))
         }
         // The key includes the stanza's kind, because a retransmitted frame may produce different stanzas.
-        kind => leader.failover.window.recent.hash_key((account, session, sequence, part, kind)),
+        kind => leader.failover.window.dedup_table.hash_key((account, session, sequence, part, kind)),
     }
 }
 
@@ -262,12 +262,12 @@ async fn bind(
     details: StreamDetails,
 ) -> Result<Option<BoundSession>, StanzaError> {
     let refused = |condition: Condition, text: &str| StanzaError::new(condition).with_text(text);
-    let issued = details.generation.map(Generation);
-    leader.router.engine().check_bind(account, issued, &details.login, &ShardPorts::new(leader)).await?;
+    let generation = details.generation.map(Generation);
+    leader.router.engine().check_bind(account, generation, &details.login, &ShardPorts::new(leader)).await?;
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
-    let (manager_name, at, min_session) = (manager.name.clone(), clock::now(), leader.state.max_earlier_session());
+    let (manager_name, at, min_session) = (manager.name.clone(), clock::now(), leader.state.max_session_of_earlier_generations());
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,
@@ -321,7 +321,7 @@ async fn stream_ended(
                 finish_stream(&owner, &account, key, reason, reported_by, outcome);
             });
         }
-        Err(undecided) => finish_stream(leader, account, key, reason, reported_by, Err(undecided)),
+        Err(unknown) => finish_stream(leader, account, key, reason, reported_by, Err(unknown)),
     }
 }
 

@@ -115,7 +115,7 @@ impl Queues {
             // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
             return PushOutcome::Run(slot.start(jid), work);
         }
-        if slot.queued.len() >= QUEUED_MAX && work.may_be_refused() && !slot.has_room_for(work.sender().map(party)) {
+        if slot.queued.len() >= QUEUED_MAX && work.may_be_refused() && !slot.has_capacity_for(work.sender().map(party)) {
             return PushOutcome::Full(Box::new(work));
         }
         if work.has_top_priority() {
@@ -187,7 +187,7 @@ impl Queues {
     }
 
     /// Whether a stanza may skip an account's queue: the account is idle, and `admits` agrees.
-    pub fn may_bypass(&self, account: &str, admits: impl FnOnce(Option<&Account>) -> bool) -> bool {
+    pub fn may_bypass_queue(&self, account: &str, admits: impl FnOnce(Option<&Account>) -> bool) -> bool {
         let inner = self.inner.lock();
         let slot = inner.slots.get(account);
         slot.is_none_or(AccountQueue::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
@@ -248,7 +248,7 @@ impl AccountQueue {
 
     /// Whether a sender (`party`) may queue another event. It may use half of the capacity that other parties leave free. The account's own
     /// events count as one party.
-    fn has_room_for(&self, party: Option<String>) -> bool {
+    fn has_capacity_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&Work| match (work.sender(), &party) {
             (Some(sender), Some(party)) => is_of_party(sender, party),
             (sender, party) => sender.is_none() && party.is_none(),
@@ -331,7 +331,7 @@ mod tests {
         BareJid::parse("juliet@example.com").expect("a JID")
     }
 
-    fn ended(session: u64) -> Work {
+    fn stream_ended(session: u64) -> Work {
         Work::StreamEnded { session, epoch: Epoch(1), reason: EndReason::Lost, reported_by: None }
     }
 
@@ -348,8 +348,8 @@ mod tests {
         let session = vesta_wire::SessionId { shard: vesta_wire::ShardId(0), number };
         let ingress =
             vesta_wire::forward::IngressId { session, epoch: Epoch(1), sequence: vesta_wire::Sequence(1), part: 0 };
-        Work::Stored(Box::new(CompletedWrite {
-            stored: vesta_engine::WriteContinuation::noop(),
+        Work::WriteCompleted(Box::new(CompletedWrite {
+            continuation: vesta_engine::WriteContinuation::noop(),
             outcome: Ok(()),
             ingress: Some(ingress),
             guard: AckGuard::none(),
@@ -358,7 +358,7 @@ mod tests {
 
     fn number(work: &Work) -> u64 {
         match work {
-            Work::Stored(durable) => durable.ingress.map_or(0, |ingress| ingress.session.number),
+            Work::WriteCompleted(write) => write.ingress.map_or(0, |ingress| ingress.session.number),
             Work::StreamEnded { session, .. } | Work::Close { session, .. } => *session,
             other => panic!("{other:?}"),
         }
@@ -386,10 +386,10 @@ mod tests {
     #[test]
     fn account_events_run_in_order_with_follow_up_events_first() {
         let queues = Queues::default();
-        let account = start(&queues, ended(1));
-        assert!(matches!(queues.push(&juliet(), ended(2)), PushOutcome::Queued));
+        let account = start(&queues, stream_ended(1));
+        assert!(matches!(queues.push(&juliet(), stream_ended(2)), PushOutcome::Queued));
         assert!(matches!(queues.push(&juliet(), close(3)), PushOutcome::Queued));
-        assert!(matches!(queues.push(&juliet(), ended(4)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), stream_ended(4)), PushOutcome::Queued));
         assert_eq!(run(&queues, account), [(3, false), (2, false), (4, false)]);
         assert!(queues.inner.lock().slots.is_empty(), "an account without sessions leaves nothing");
     }
@@ -398,7 +398,7 @@ mod tests {
     #[test]
     fn completed_writes_run_in_order_before_queued_events() {
         let queues = Queues::default();
-        let account = start(&queues, ended(1));
+        let account = start(&queues, stream_ended(1));
         queues.push(&juliet(), message());
         queues.push(&juliet(), completed_write(2));
         queues.push(&juliet(), completed_write(3));
@@ -415,11 +415,11 @@ mod tests {
     #[test]
     fn suspended_events_run_in_order_when_leadership_is_confirmed() {
         let queues = Queues::default();
-        let account = start(&queues, ended(1));
+        let account = start(&queues, stream_ended(1));
         assert_eq!(queues.set_phase(Phase::Suspended).len(), 0);
-        assert!(matches!(queues.push(&juliet(), ended(2)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), stream_ended(2)), PushOutcome::Queued));
         assert_eq!(run(&queues, account), []);
-        assert!(matches!(queues.push(&juliet(), ended(3)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), stream_ended(3)), PushOutcome::Queued));
         let account = queues.set_phase(Phase::Active).pop().expect("an account has queued events");
         assert_eq!(run(&queues, account), [(2, false), (3, false)]);
     }
@@ -427,12 +427,12 @@ mod tests {
     #[test]
     fn queued_events_are_forwarded_before_later_ones_when_leadership_ends() {
         let queues = Queues::default();
-        let account = start(&queues, ended(1));
-        queues.push(&juliet(), ended(2));
+        let account = start(&queues, stream_ended(1));
+        queues.push(&juliet(), stream_ended(2));
         assert!(queues.set_phase(Phase::Ended).is_empty(), "the account already has a runner");
-        assert!(matches!(queues.push(&juliet(), ended(3)), PushOutcome::Queued), "queued behind earlier events");
+        assert!(matches!(queues.push(&juliet(), stream_ended(3)), PushOutcome::Queued), "queued behind earlier events");
         assert_eq!(run(&queues, account), [(2, true), (3, true)]);
-        assert!(matches!(queues.push(&juliet(), ended(4)), PushOutcome::Forward(_)));
+        assert!(matches!(queues.push(&juliet(), stream_ended(4)), PushOutcome::Forward(_)));
         assert!(queues.set_phase(Phase::Active).is_empty());
         assert_eq!(queues.phase(), Phase::Ended, "an ended leadership never restarts");
     }
@@ -440,8 +440,8 @@ mod tests {
     #[test]
     fn suspended_leader_holds_inbound_stanzas_only_briefly() {
         let queues = Queues::default();
-        let account = start(&queues, ended(1));
-        queues.push(&juliet(), ended(2));
+        let account = start(&queues, stream_ended(1));
+        queues.push(&juliet(), stream_ended(2));
         queues.push(&juliet(), message());
         queues.set_phase(Phase::Suspended);
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Queued));
@@ -463,7 +463,7 @@ mod tests {
     fn suspended_events_are_forwarded_when_leadership_ends() {
         let queues = Queues::default();
         queues.set_phase(Phase::Suspended);
-        queues.push(&juliet(), ended(1));
+        queues.push(&juliet(), stream_ended(1));
         let account = queues.set_phase(Phase::Ended).pop().expect("an account has queued events");
         assert_eq!(run(&queues, account), [(1, true)]);
     }
@@ -471,7 +471,7 @@ mod tests {
     #[test]
     fn full_queue_refuses_only_refusable_events() {
         let queues = Queues::default();
-        let _running = start(&queues, ended(1));
+        let _running = start(&queues, stream_ended(1));
         for _ in 0..QUEUED_MAX {
             assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Queued));
         }

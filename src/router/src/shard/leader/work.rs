@@ -38,7 +38,7 @@ pub enum Work {
     /// A stanza for the account.
     Inbound(RoutedStanza),
     /// A write to the message store has completed.
-    Stored(Box<CompletedWrite>),
+    WriteCompleted(Box<CompletedWrite>),
     /// An authenticated stream requests a resource.
     Bind {
         manager: Arc<ManagerHandle>,
@@ -50,7 +50,7 @@ pub enum Work {
         trace: Trace,
     },
     /// The second step of a login: the account's leader admits a client whose credentials have been verified.
-    Admit {
+    AdmitLogin {
         manager: Arc<ManagerHandle>,
         request: RequestId,
         verified: Box<vesta_engine::login::Verified>,
@@ -107,7 +107,7 @@ impl Work {
     pub fn may_be_refused(&self) -> bool {
         match self {
             Work::Inbound(_)
-            | Work::Admit { .. }
+            | Work::AdmitLogin { .. }
             | Work::Bind { .. }
             | Work::Administer { .. }
             | Work::Register { .. } => true,
@@ -124,13 +124,13 @@ impl Work {
             | Work::Close { .. }
             | Work::SessionDeparted { .. } => false,
             // The engine bounds the number of pending writes.
-            Work::Stored(_) => false,
+            Work::WriteCompleted(_) => false,
         }
     }
 
     /// Whether this event is queued ahead of ordinary events.
     pub fn has_high_priority(&self) -> bool {
-        matches!(self, Work::Stored(_))
+        matches!(self, Work::WriteCompleted(_))
     }
 
     /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).
@@ -140,7 +140,7 @@ impl Work {
 
     /// The sender of an inbound stanza.
     pub fn sender(&self) -> Option<&vesta_xmpp::Jid> {
-        if let Work::Inbound(arrived) = self { arrived.stanza.from.as_ref() } else { None }
+        if let Work::Inbound(routed) = self { routed.stanza.from.as_ref() } else { None }
     }
 
     pub fn stanza_and_guard(&self) -> Option<(Arc<Envelope>, AckGuard)> {
@@ -148,7 +148,7 @@ impl Work {
             Work::Outbound { stanza, guard, .. } | Work::Inbound(RoutedStanza { stanza, guard, .. }) => {
                 Some((stanza.clone(), guard.clone()))
             }
-            Work::Stored(durable) => Some((durable.stored.stanza()?.clone(), durable.guard.clone())),
+            Work::WriteCompleted(write) => Some((write.continuation.stanza()?.clone(), write.guard.clone())),
             _ => None,
         }
     }

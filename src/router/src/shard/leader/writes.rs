@@ -22,7 +22,7 @@ use crate::routing::{AckGuard, RoutedStanza};
 /// A finished write to the message store, with the work that continues after it.
 #[derive(Debug)]
 pub struct CompletedWrite {
-    pub stored: WriteContinuation,
+    pub continuation: WriteContinuation,
     pub outcome: Result<(), StoreError>,
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
@@ -30,8 +30,8 @@ pub struct CompletedWrite {
 
 impl CompletedWrite {
     /// The inbound stanza that caused the write, if any.
-    pub fn into_arrived(self) -> Option<RoutedStanza> {
-        let stanza = self.stored.inbound()?.clone();
+    pub fn into_routed_stanza(self) -> Option<RoutedStanza> {
+        let stanza = self.continuation.inbound()?.clone();
         Some(RoutedStanza { stanza, ingress: self.ingress, guard: self.guard })
     }
 }
@@ -59,7 +59,7 @@ impl ShardLeader {
         self: &Arc<Self>,
         account: &BareJid,
         changes: Vec<Change>,
-        stored: WriteContinuation,
+        continuation: WriteContinuation,
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) {
@@ -80,12 +80,12 @@ impl ShardLeader {
                 StoreError::Broken(_) => "refused",
             });
             span.end("database write", error, &[]);
-            let write = Box::new(CompletedWrite { stored, outcome, ingress, guard });
+            let write = Box::new(CompletedWrite { continuation, outcome, ingress, guard });
             if let Err(mpsc::error::SendError((_, write))) = sender.send((owner, write))
                 && let Some(leader) = leader.upgrade()
             {
                 let _entered = runtime.enter();
-                leader.forward_to_next_leader(Work::Stored(write));
+                leader.forward_to_next_leader(Work::WriteCompleted(write));
             }
         };
         self.router.store.submit(self.state.fence, account, changes, Box::new(done));
@@ -98,20 +98,20 @@ async fn queue_completed_writes(
     mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>,
 ) {
     while let Some(Some((account, write))) = leader.state.ended.run_until_cancelled(receiver.recv()).await {
-        leader.submit_or_refuse(&account, Work::Stored(write));
+        leader.submit_or_refuse(&account, Work::WriteCompleted(write));
     }
     receiver.close();
     while let Some((account, write)) = receiver.recv().await {
-        leader.submit_or_refuse(&account, Work::Stored(write));
+        leader.submit_or_refuse(&account, Work::WriteCompleted(write));
     }
 }
 
 pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Account, write: CompletedWrite) {
-    let CompletedWrite { stored, outcome, ingress, guard } = write;
-    let stanza = stored.inbound().cloned();
+    let CompletedWrite { continuation, outcome, ingress, guard } = write;
+    let stanza = continuation.inbound().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
-    leader.router.engine().write_completed(account, stored, outcome, &ports).await;
+    leader.router.engine().write_completed(account, continuation, outcome, &ports).await;
     if ports.finish() && !is_fenced {
         return guard.done();
     }

@@ -28,7 +28,7 @@ use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
 pub use entities::{Entities, split_into_chunks};
-pub use replicated::{Replicated, ShardMachine, term_of};
+pub use replicated::{ReplicatedState, ShardMachine, term_of};
 pub use window::WindowStart;
 
 /// The only session slot that protocol version 5 knows. It has no value, and is still encoded as a flag so that routers of that version can
@@ -105,7 +105,7 @@ pub struct ShardState {
 }
 
 /// Sets the session's login slot. The value is copied, so that it does not keep a log entry's buffer alive.
-fn set_login(session: &mut Session, login: &[u8]) {
+fn set_login_slot(session: &mut Session, login: &[u8]) {
     if !login.is_empty() {
         session.slots.set(vesta_engine::Slot::LOGIN, Some(Bytes::copy_from_slice(login)));
     }
@@ -243,7 +243,7 @@ impl ShardState {
         resumption.checkpoint = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
-        set_login(session, login);
+        set_login_slot(session, login);
         let resumed = session.key;
         record.stream = stream;
         let before = std::mem::replace(&mut record.manager, manager.clone());
@@ -277,24 +277,24 @@ impl ShardState {
             return Outcome::TooManySessions;
         }
         if let Some(key) = replaced {
-            self.depart(key.number, true);
+            self.mark_departed(key.number, true);
         }
         self.last_session += 1;
         let key = SessionKey { number: self.last_session, epoch: 1 };
         let mut session = Session::new(key, jid, at);
-        set_login(&mut session, login);
+        set_login_slot(&mut session, login);
         self.insert(Record { session: Arc::new(session), manager, stream, resumption: None });
         Outcome::Bound { session: key, replaced }
     }
 
     fn end(&mut self, key: SessionKey) -> Outcome {
         if self.record(key).is_some() {
-            self.depart(key.number, false);
+            self.mark_departed(key.number, false);
         }
         if self.departed(key).is_some() { Outcome::Ended } else { Outcome::Unknown }
     }
 
-    fn depart(&mut self, number: u64, replaced: bool) {
+    fn mark_departed(&mut self, number: u64, replaced: bool) {
         if let Some(record) = self.remove(number) {
             self.insert_departed(Departed { record, replaced });
         }
@@ -370,7 +370,7 @@ impl ShardState {
     }
 
     /// All sessions, in the order of binding.
-    pub fn all(&self) -> impl Iterator<Item = &Record> {
+    pub fn all_records(&self) -> impl Iterator<Item = &Record> {
         self.sessions.values()
     }
 

@@ -38,7 +38,7 @@ impl Machine for ShardMachine {
 }
 
 /// One leadership's access to the replicated state.
-pub struct Replicated {
+pub struct ReplicatedState {
     pub shard: ShardId,
     /// The generation and term of the leadership. The store rejects writes with an older fence.
     pub fence: Fence,
@@ -49,7 +49,7 @@ pub struct Replicated {
     pub ended: CancellationToken,
 }
 
-impl Replicated {
+impl ReplicatedState {
     /// Reads the state under its lock.
     pub fn read<R>(&self, reader: impl FnOnce(&ShardState) -> R) -> R {
         self.group.read(|machine| reader(&machine.0))
@@ -66,7 +66,7 @@ impl Replicated {
     }
 
     /// The highest session number that an earlier generation may have used.
-    pub fn max_earlier_session(&self) -> u64 {
+    pub fn max_session_of_earlier_generations(&self) -> u64 {
         self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
     }
 

@@ -35,19 +35,19 @@ impl Manager {
             Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
                 let is_current = term >= self.term(shard);
                 // The manager accepts no deliveries for sessions whose client has left.
-                let has_left = |target: &Target| self.has_left(SessionId { shard, number: target.session });
-                let live_targets: Vec<_> = targets.into_iter().filter(|target| !has_left(target)).collect();
-                let mut is_taken = is_current && !live_targets.is_empty();
+                let is_stream_closing = |target: &Target| self.is_stream_closing(SessionId { shard, number: target.session });
+                let live_targets: Vec<_> = targets.into_iter().filter(|target| !is_stream_closing(target)).collect();
+                let mut is_accepted = is_current && !live_targets.is_empty();
                 for target in live_targets.iter().filter(|_| is_current) {
                     let id = SessionId { shard, number: target.session };
-                    is_taken &= self.handle_delivery((router, term), id, target.sequence, &stanza);
+                    is_accepted &= self.handle_delivery((router, term), id, target.sequence, &stanza);
                 }
-                let refused = if is_taken { Vec::new() } else { vec![receipt] };
-                let taken = ToRouter::Taken { receipt, refused };
+                let refused = if is_accepted { Vec::new() } else { vec![receipt] };
+                let receipt_frame = ToRouter::Taken { receipt, refused };
                 match &mut self.withheld_receipts {
                     _ if receipt == 0 => {}
-                    Some(withheld) => withheld.push((router, taken)),
-                    None => self.send_to_router(router, taken),
+                    Some(withheld) => withheld.push((router, receipt_frame)),
+                    None => self.send_to_router(router, receipt_frame),
                 }
             }
             Some(ToManager::Accepted { session, sequence, .. }) => self.accept(session, sequence),
@@ -101,7 +101,7 @@ impl Manager {
         for id in ids {
             let term = self.term(id.shard);
             let session = self.sessions.get_mut(&id).expect("the session exists");
-            session.announced = Some(term);
+            session.announced_term = Some(term);
             self.announcements += 1;
             let announce = ToRouter::Announce {
                 term,
@@ -113,8 +113,8 @@ impl Manager {
                 delivered: Sequence(session.delivered()),
                 accepted: Sequence(session.accepted),
                 sent: Sequence(session.accepted + session.window.len() as u64),
-                received_messages: session.entries.clone(),
-                high_water_marks: session.marks.clone(),
+                received_messages: session.received_messages.clone(),
+                high_water_marks: session.high_water_marks.clone(),
             };
             self.send(id.shard, announce);
         }
@@ -138,7 +138,7 @@ impl Manager {
         match outcome {
             Announced::Continues { term, .. } if term < known => {}
             Announced::Continues { accepted, needs_restore, .. } => {
-                session.announced = None;
+                session.announced_term = None;
                 let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
                 let (last, is_detached) = (Sequence(session.received), session.is_detached);
                 while session.accepted < accepted.0 && session.window.pop_front().is_some() {
@@ -168,7 +168,7 @@ impl Manager {
     }
 
     /// Whether a session's client has closed its stream, and the router has not accepted the `Ended` frame yet.
-    fn has_left(&self, id: SessionId) -> bool {
+    fn is_stream_closing(&self, id: SessionId) -> bool {
         self.sessions.get(&id).is_some_and(|session| matches!(session.window.back(), Some(Inbound::Ended(_))))
     }
 
@@ -182,21 +182,21 @@ impl Manager {
     ) -> bool {
         let is_from_leader = self.leader(id.shard).is_none_or(|leader| leader == router);
         let Some(session) = self.sessions.get_mut(&id) else { return true };
-        if !session.announced.map_or(is_from_leader, |announced| announced == term) {
+        if !session.announced_term.map_or(is_from_leader, |announced| announced == term) {
             return false;
         }
         if sequence.0 <= session.received {
-            session.repeated += 1;
+            session.duplicate_count += 1;
             return true;
         }
         if sequence.0 > session.received + 1 {
-            assert!(session.announced.is_some(), "{}: a frame is missing before {sequence:?}", session.bound.jid);
+            assert!(session.announced_term.is_some(), "{}: a frame is missing before {sequence:?}", session.bound.jid);
             return false;
         }
         session.received += 1;
-        session.entries.record_stanza(stanza);
+        session.received_messages.record_stanza(stanza);
         if let Some(entry) = BroadcastEntry::of(stanza) {
-            session.marks.record_stanza(stanza, entry);
+            session.high_water_marks.record_stanza(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());
         let epoch = session.bound.epoch;
@@ -209,7 +209,7 @@ impl Manager {
     }
 
     fn accept(&mut self, id: SessionId, sequence: Sequence) {
-        if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.announced.is_none()) {
+        if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.announced_term.is_none()) {
             while session.accepted < sequence.0 && session.window.pop_front().is_some() {
                 session.accepted += 1;
             }

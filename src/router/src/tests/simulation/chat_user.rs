@@ -7,10 +7,10 @@ use vesta_tests::ledger::line::Line;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, PresenceType, StanzaType, ns};
 
 use super::client::{Client, ClientEvent};
-use super::harness::{SimulatedUser, account, number_of};
+use super::harness::{SimulatedUser, account, account_number_of};
 use super::occupants::OccupancyChange;
 use super::rooms;
-use super::visits::JoinState;
+use super::join_state::JoinState;
 
 const ARCHIVE_QUERY: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
@@ -24,9 +24,9 @@ pub(super) struct ChatUser {
     pub(super) client: Client,
     /// How many sessions the user has had.
     session_count: u32,
-    sequences: HashMap<u32, u32>,
+    last_sequence_by_recipient: HashMap<u32, u32>,
     /// The accounts whose last presence was available.
-    available: HashSet<u32>,
+    available_contacts: HashSet<u32>,
     pub(super) events: Vec<Event>,
     /// The joins and leaves that rooms have announced to this user.
     pub(super) occupancy_changes: Vec<OccupancyChange>,
@@ -57,8 +57,8 @@ impl SimulatedUser for ChatUser {
             number,
             client: Client::new(account(number)),
             session_count: 0,
-            sequences: HashMap::new(),
-            available: HashSet::new(),
+            last_sequence_by_recipient: HashMap::new(),
+            available_contacts: HashSet::new(),
             events: Vec::new(),
             occupancy_changes: Vec::new(),
             join_states: BTreeMap::new(),
@@ -111,7 +111,7 @@ impl ChatUser {
 
     /// Sends the next message to an account or a room.
     pub(super) fn send_message(&mut self, to: u32) {
-        let sequence = self.sequences.entry(to).or_insert(0);
+        let sequence = self.last_sequence_by_recipient.entry(to).or_insert(0);
         *sequence += 1;
         let line = Line { from: self.number, to, sequence: *sequence };
         self.record(Event::Sent(line));
@@ -132,7 +132,7 @@ impl ChatUser {
         {
             return self.handle_room_stanza(room, stanza);
         }
-        let from = stanza.from.as_ref().and_then(|from| number_of(from.as_str()));
+        let from = stanza.from.as_ref().and_then(|from| account_number_of(from.as_str()));
         match stanza.kind {
             StanzaType::Message(MessageType::Error) => {
                 let line = stanza.id.as_deref().and_then(Line::from_id).expect("an error's id names a sent message");
@@ -142,11 +142,11 @@ impl ChatUser {
             // A result of the archive query at the start of the session.
             StanzaType::Message(_) if is_archive_result(stanza) => {}
             StanzaType::Message(_) => self.record(received_event(stanza)),
-            StanzaType::Presence(PresenceType::Available) => self.available.extend(from),
+            StanzaType::Presence(PresenceType::Available) => self.available_contacts.extend(from),
             // Ignore the response to a probe for a contact that has not been online yet.
             StanzaType::Presence(PresenceType::Unavailable) => {
                 let contact =
-                    from.and_then(|from| self.available.take(&from)).filter(|contact| *contact != self.number);
+                    from.and_then(|from| self.available_contacts.take(&from)).filter(|contact| *contact != self.number);
                 contact.into_iter().for_each(|contact| self.record(Event::Unavailable(contact)));
             }
             _ => {}
@@ -155,7 +155,7 @@ impl ChatUser {
 
     /// Handles a stanza from a room. The only message from the room's own JID is its subject.
     fn handle_room_stanza(&mut self, room: u32, stanza: &Envelope) {
-        let user = stanza.from.as_ref().and_then(|from| number_of(from.resource()?));
+        let user = stanza.from.as_ref().and_then(|from| account_number_of(from.resource()?));
         if let Some(state) = self.join_states.get_mut(&room) {
             state.apply(stanza, user == Some(self.number));
         }
@@ -165,9 +165,9 @@ impl ChatUser {
             StanzaType::Message(_) if stanza.flags.has(Flags::DELAY) => {}
             StanzaType::Message(_) => self.record(received_event(stanza)),
             StanzaType::Presence(kind) => {
-                let movement = OccupancyChange { room, user, is_join: kind == PresenceType::Available };
-                tracing::debug!(talker = self.number, ?movement);
-                self.occupancy_changes.push(movement);
+                let change = OccupancyChange { room, user, is_join: kind == PresenceType::Available };
+                tracing::debug!(talker = self.number, ?change);
+                self.occupancy_changes.push(change);
             }
             StanzaType::Iq(_) => {}
         }

@@ -71,14 +71,14 @@ impl Subscriptions {
         // A client that is still missing an update avoids actions that would mask its loss.
         let are_settled =
             self.is_up_to_date(&harness.users, one, other) && self.is_up_to_date(&harness.users, other, one);
-        let misses_nothing = || self.violations_for(one, &harness.users).is_empty();
+        let has_no_violations = || self.violations_for(one, &harness.users).is_empty();
         let choice = harness.rng.below(30);
-        let may_leave = choice == 0 && harness.users[one as usize].is_idle() && misses_nothing();
-        let is_seen = (0..USERS).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
+        let may_leave = choice == 0 && harness.users[one as usize].is_idle() && has_no_violations();
+        let is_presence_current_everywhere = (0..USERS).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
         let user = &mut harness.users[one as usize];
         match choice {
-            0 if may_leave && is_seen => user.client.log_out(),
-            1..5 if is_seen => user.send_presence(),
+            0 if may_leave && is_presence_current_everywhere => user.client.log_out(),
+            1..5 if is_presence_current_everywhere => user.send_presence(),
             5..7 => user.send_iq(&format!("type='get' to='{}/{RESOURCE}'", account(other)), PING),
             7 => user.send_iq(&format!("type='get' to='{}'", account(other)), PING),
             8..26 if are_settled => self.change_subscription(user, (one, other), &mut harness.rng),
@@ -107,8 +107,8 @@ impl Subscriptions {
     }
 
     fn sees_current_presence(&self, users: &[RosterUser], viewer: u32, contact: u32) -> bool {
-        let shown = self.0.contains(&(viewer, contact)).then(|| &users[contact as usize].presence_id);
-        users[viewer as usize].contact_presence.get(&contact) == shown
+        let expected_id = self.0.contains(&(viewer, contact)).then(|| &users[contact as usize].presence_id);
+        users[viewer as usize].contact_presence.get(&contact) == expected_id
     }
 
     /// The invariants that one client's view violates.
@@ -125,10 +125,10 @@ impl Subscriptions {
                     format!("{one}'s subscription to {other} is {known:?}, expected {expected:?}"),
                 ));
             } else if !self.sees_current_presence(users, one, other) {
-                let (seen, shown) = (user.contact_presence.get(&other), &users[other as usize].presence_id);
+                let (seen, expected_id) = (user.contact_presence.get(&other), &users[other as usize].presence_id);
                 violations.push(RuleViolation::new(
                     "PresenceTold",
-                    format!("{one} ({expected:?}) sees presence {seen:?} of {other}, whose latest is {shown}"),
+                    format!("{one} ({expected:?}) sees presence {seen:?} of {other}, whose latest is {expected_id}"),
                 ));
             }
         }

@@ -12,9 +12,9 @@ use vesta_wire::{Epoch, SessionId};
 
 /// The newest epoch of each session.
 #[derive(Default)]
-pub(in crate::tests) struct Epochs(Mutex<HashMap<SessionId, Epoch>>);
+pub(in crate::tests) struct EpochRewriter(Mutex<HashMap<SessionId, Epoch>>);
 
-impl Epochs {
+impl EpochRewriter {
     /// Wraps a link so that its frames always carry the newest epoch.
     pub(in crate::tests) fn wrap_link(self: &Arc<Self>, mut link: RouterLink, tasks: &TaskTracker) -> RouterLink {
         let (mut near, far) = link::pair();
@@ -23,7 +23,7 @@ impl Epochs {
             loop {
                 let is_up = tokio::select! {
                     frame = link.receiver.recv() => match frame {
-                        Some(frame) => near.sender.send(epochs.restamp(frame)).await.is_ok(),
+                        Some(frame) => near.sender.send(epochs.set_newest_epoch(frame)).await.is_ok(),
                         None => false,
                     },
                     frame = near.receiver.recv() => match frame {
@@ -53,7 +53,7 @@ impl Epochs {
         *newest = bound.epoch.max(*newest);
     }
 
-    fn restamp(&self, mut frame: ToRouter) -> ToRouter {
+    fn set_newest_epoch(&self, mut frame: ToRouter) -> ToRouter {
         if let ToRouter::Announce { session, epoch, .. }
         | ToRouter::Restore { session, epoch, .. }
         | ToRouter::Detached { session, epoch }

@@ -34,14 +34,14 @@ pub(super) fn account(number: u32) -> BareJid {
 }
 
 /// Extracts the account number from a JID or a nickname.
-pub(super) fn number_of(name: &str) -> Option<u32> {
+pub(super) fn account_number_of(name: &str) -> Option<u32> {
     name.strip_prefix("talker-")?.split('@').next()?.parse().ok()
 }
 
 /// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
 pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
-    let more = if seed % 3 == 1 { &EXTRA_ROUTERS[..] } else { &[] };
-    World::with_disks(&[&ROUTER_NAMES, more].concat(), modules).await
+    let extra_routers = if seed % 3 == 1 { &EXTRA_ROUTERS[..] } else { &[] };
+    World::with_disks(&[&ROUTER_NAMES, extra_routers].concat(), modules).await
 }
 
 /// A simulated user.
@@ -173,8 +173,8 @@ impl<P: SimulatedUser> Harness<P> {
     /// Whether an account has a detached session, which would eventually expire (P5).
     fn has_detached_session(&self, account: &BareJid) -> bool {
         let shard = shard(account);
-        let leading = self.world.leader(shard).and_then(|name| self.world.router(name).active_shard_leader(shard));
-        leading
-            .is_some_and(|leading| leading.state.read(|state| state.records(account).any(|it| it.detached().is_some())))
+        let shard_leader = self.world.leader(shard).and_then(|name| self.world.router(name).active_shard_leader(shard));
+        shard_leader
+            .is_some_and(|shard_leader| shard_leader.state.read(|state| state.records(account).any(|it| it.detached().is_some())))
     }
 }

@@ -10,7 +10,7 @@ use crate::tests::world::{SHARDS, World};
 /// The observed leader of each shard in each term.
 #[derive(Default)]
 pub(super) struct LeaderChecker {
-    seen: BTreeMap<(ShardId, Term), &'static str>,
+    observed_leaders: BTreeMap<(ShardId, Term), &'static str>,
     pub(super) violations: Vec<RuleViolation>,
 }
 
@@ -24,7 +24,7 @@ impl LeaderChecker {
                     .push(RuleViolation::new("OneLeader", format!("{shard} is led at the same time by {active:?}")));
             }
             for (name, term) in active {
-                let first = *self.seen.entry((shard, term)).or_insert(name);
+                let first = *self.observed_leaders.entry((shard, term)).or_insert(name);
                 if first != name {
                     let details = format!("{shard} is led in {term:?} by {first} and by {name}");
                     self.violations.push(RuleViolation::new("OneLeader", details));

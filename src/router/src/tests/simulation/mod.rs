@@ -35,7 +35,7 @@ pub(super) mod epochs;
 mod harness;
 mod leaders;
 mod managers;
-pub(super) mod members;
+pub(super) mod log_durability;
 mod message_order;
 mod nemesis;
 mod occupants;
@@ -45,7 +45,7 @@ mod rng;
 mod rooms;
 mod roster_user;
 mod runs;
-mod visits;
+mod join_state;
 
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -207,7 +207,7 @@ fn room_invariants_hold_for_regression_seeds() {
 #[test]
 fn planted_bugs_are_found() {
     const SEARCH_SEEDS: Range<u64> = 0..80;
-    for (bug, rule, found_last) in [
+    for (bug, rule, last_finding_seed) in [
         (Bug::NoDeduplication, "NothingDoubled", 0),
         (Bug::IdReused, "NothingForgotten", 1),
         (Bug::HastyAcknowledgement, "NothingLost", 4),
@@ -216,8 +216,8 @@ fn planted_bugs_are_found() {
         (Bug::VoteNotSynced, "OneLeader", 5),
     ] {
         let finds =
-            |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|broken| broken == rule);
-        let found = std::iter::once(found_last).chain(SEARCH_SEEDS).find(finds);
+            |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|violated| violated == rule);
+        let found = std::iter::once(last_finding_seed).chain(SEARCH_SEEDS).find(finds);
         println!("{bug:?} is found by seed {found:?}");
         assert!(found.is_some(), "{bug:?} is not found");
     }

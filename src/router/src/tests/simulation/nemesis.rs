@@ -110,8 +110,8 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
     fault_sets: FaultSets,
     seed: u64,
     harness: &mut Harness<P>,
-    pauses: Range<u64>,
-    mut act: impl FnMut(&mut Harness<P>),
+    pause_range_ms: Range<u64>,
+    mut user_action: impl FnMut(&mut Harness<P>),
 ) {
     let (start, world, sent) = (Instant::now(), &harness.world, &harness.sent);
     let sequence = |faults, part| inject_faults(world.clone(), faults, sent.clone(), Rng::new(seed, part));
@@ -123,9 +123,9 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
             return println!("seed {seed}: {:?}", injected.expect("the fault task does not panic"));
         }
         assert!(start.elapsed() < FAULTS_TIMEOUT, "the faults timed out: the routers never recover");
-        let pause = harness.rng.milliseconds(pauses.clone());
+        let pause = harness.rng.milliseconds(pause_range_ms.clone());
         harness.advance(pause).await;
-        act(harness);
+        user_action(harness);
     }
 }
 
@@ -171,7 +171,7 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
             sleep(rng.milliseconds(1..10_000)).await;
             world.start(router).await.expect("the router replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
-            eventually("the new disk has caught up", world.settled()).await;
+            eventually("the new disk has caught up", world.wait_until_settled()).await;
         }
         Fault::TemporaryRouter => {
             world.disk(TEMPORARY_ROUTER).replace();
@@ -189,9 +189,9 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
             world.network.heal(router);
         }
         Fault::OneWayPartition => {
-            world.network.mute(router);
+            world.network.drop_outgoing(router);
             sleep(rng.milliseconds(10..20_000)).await;
-            world.network.unmute(router);
+            world.network.restore_outgoing(router);
         }
         Fault::BreakLinks => world.network.break_links(router),
         Fault::ClockJump => clock::jump(rng.below(7_200) as i64 - 3_600),
@@ -215,7 +215,7 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
 }
 
 async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
-    let led = (0..SHARDS).map(ShardId).find(|shard| world.leader(*shard) == Some(first));
+    let led_shard = (0..SHARDS).map(ShardId).find(|shard| world.leader(*shard) == Some(first));
     world.crash(first);
     let successor = async |shard| loop {
         sleep(Duration::from_millis(10)).await;
@@ -224,7 +224,7 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
         }
     };
     // If the others cannot elect a leader because one of them is partitioned, this is an ordinary crash.
-    let second = match led {
+    let second = match led_shard {
         Some(shard) => timeout(ELECTION_TIMEOUT, successor(shard)).await.ok(),
         None => None,
     };

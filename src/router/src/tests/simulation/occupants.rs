@@ -13,8 +13,8 @@ pub(super) struct OccupancyChange {
 
 /// Returns the unexpected joins and leaves in a room. `allowed` lists the users that may join or leave: visitors, and users whose session
 /// ended.
-pub(super) fn unexpected_changes(seen: &[OccupancyChange], room: u32, allowed: &[u32]) -> Vec<String> {
-    let unexpected = seen.iter().filter(|it| it.room == room && !allowed.contains(&it.user));
+pub(super) fn unexpected_changes(changes: &[OccupancyChange], room: u32, allowed: &[u32]) -> Vec<String> {
+    let unexpected = changes.iter().filter(|it| it.room == room && !allowed.contains(&it.user));
     unexpected.map(|it| format!("{} was seen to {}", it.user, if it.is_join { "join" } else { "leave" })).collect()
 }
 
@@ -36,9 +36,9 @@ mod tests {
     #[test]
     fn only_occupants_that_lost_a_session_may_be_seen_leaving() {
         let leaves = |room, user| OccupancyChange { room, user, is_join: false };
-        let seen = [leaves(7, 1), leaves(7, 2), leaves(8, 2)];
-        assert_eq!(unexpected_changes(&seen, 7, &[1]), ["2 was seen to leave"]);
-        assert_eq!(unexpected_changes(&seen, 8, &[2]), [""; 0]);
+        let changes = [leaves(7, 1), leaves(7, 2), leaves(8, 2)];
+        assert_eq!(unexpected_changes(&changes, 7, &[1]), ["2 was seen to leave"]);
+        assert_eq!(unexpected_changes(&changes, 8, &[2]), [""; 0]);
     }
 
     #[test]

@@ -54,15 +54,15 @@ pub(super) async fn run(seed: u64) -> Outcome {
     let mut phones = Phones { harness, asleep_until: vec![start; PHONES as usize] };
     for _ in 0..FAULTS {
         phones.inject_fault().await;
-        phones.chat_for(FAULT_INTERVAL).await;
+        phones.send_messages_for(FAULT_INTERVAL).await;
     }
     let Phones { mut harness, .. } = phones;
     harness.settle().await;
 
     let mut violations = harness.cluster_violations();
-    let renewed = harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
+    let with_new_session = harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
     violations.extend(
-        renewed.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
+        with_new_session.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
     );
     let seen = harness.users.iter().map(|it| {
         (
@@ -78,7 +78,7 @@ pub(super) async fn run(seed: u64) -> Outcome {
 impl Phones {
     async fn inject_fault(&mut self) {
         let world = self.harness.world.clone();
-        eventually("the routers settle", world.settled()).await;
+        eventually("the routers settle", world.wait_until_settled()).await;
         let routers = world.permanent_routers();
         let router = routers[self.harness.rng.below(routers.len())];
         let (is_crash, mut fault) = (self.harness.rng.one_in(4), JoinSet::new());
@@ -103,7 +103,7 @@ impl Phones {
             self.kill_manager();
         }
         while fault.try_join_next().is_none() {
-            self.chat_for(Duration::from_secs(1)).await;
+            self.send_messages_for(Duration::from_secs(1)).await;
         }
     }
 
@@ -117,7 +117,7 @@ impl Phones {
         managers.start();
     }
 
-    async fn chat_for(&mut self, time: Duration) {
+    async fn send_messages_for(&mut self, time: Duration) {
         let end = Instant::now() + time;
         while Instant::now() < end {
             let pause = self.harness.rng.milliseconds(0..400);

@@ -9,8 +9,8 @@ pub(super) struct Rng(u64);
 
 impl Rng {
     /// Creates a generator. The same seed gives the same sequence, and each `stream_id` gives a separate sequence.
-    pub(super) fn new(seed: u64, part: u64) -> Self {
-        let mut rng = Self(seed ^ part.wrapping_mul(0xd1b5_4a32_d192_ed03));
+    pub(super) fn new(seed: u64, stream_id: u64) -> Self {
+        let mut rng = Self(seed ^ stream_id.wrapping_mul(0xd1b5_4a32_d192_ed03));
         rng.next_u64();
         rng
     }

@@ -24,7 +24,7 @@ use super::message_order::out_of_order;
 use super::nemesis;
 use super::occupants::{is_last_message_refused, unexpected_changes};
 use super::runs::{Outcome, RuleViolation};
-use super::visits::{JoinState, is_present};
+use super::join_state::{JoinState, is_present};
 use crate::tests::world::eventually;
 
 const DOMAIN: &str = "rooms.example.com";
@@ -67,7 +67,7 @@ pub(super) async fn run(seed: u64, bug: Option<Bug>) -> Outcome {
     .await;
     harness.wait_until_acked().await;
     // All faults have healed. Each remaining occupant sends one more message to each room.
-    for occupant in harness.users[..OCCUPANTS].iter_mut().filter(|it| !has_left(it)) {
+    for occupant in harness.users[..OCCUPANTS].iter_mut().filter(|it| !has_lost_session(it)) {
         (0..ROOMS).for_each(|room| occupant.send_message(room_number(room)));
     }
     harness.settle().await;
@@ -108,7 +108,7 @@ fn join(user: &mut ChatUser, room: usize) {
 
 fn random_occupant_action(harness: &mut Harness<ChatUser>) {
     let index = harness.rng.below(OCCUPANTS);
-    if !harness.ensure_connected(index) || has_left(&harness.users[index]) {
+    if !harness.ensure_connected(index) || has_lost_session(&harness.users[index]) {
         return;
     }
     let occupant = &mut harness.users[index];
@@ -152,27 +152,27 @@ fn random_visitor_action(harness: &mut Harness<ChatUser>) {
 
 /// Checks that each visitor got a response, and that occupants who were never disconnected know which visitors are present.
 fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
-    let mut broken = Vec::new();
+    let mut found_violations = Vec::new();
     for visitor in &users[VISITORS] {
         for (room, state) in visitor.join_states.iter().filter(|(_, state)| **state != JoinState::Refused) {
             let details = format!("{} is {state:?} in room {room}", visitor.number);
             if state.is_waiting() {
-                broken.push(RuleViolation::new("Answered", details));
+                found_violations.push(RuleViolation::new("Answered", details));
                 continue;
             }
             let is_in_room = |it: &&ChatUser| match VISITORS.contains(&(it.number as usize)) {
                 true => it.join_states.get(room) == Some(&JoinState::Joined),
                 false => *room < room_number(ROOMS),
             };
-            let witnesses = users.iter().filter(|it| !was_disconnected(it)).filter(is_in_room);
-            let misled = witnesses
+            let observers = users.iter().filter(|it| !was_disconnected(it)).filter(is_in_room);
+            let with_wrong_view = observers
                 .filter(|it| is_present(&it.occupancy_changes, *room, visitor.number) != (*state == JoinState::Joined));
-            broken.extend(
-                misled.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))),
+            found_violations.extend(
+                with_wrong_view.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))),
             );
         }
     }
-    broken
+    found_violations
 }
 
 /// Returns the rule violations in all rooms.
@@ -187,8 +187,8 @@ fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
     for room in (0..ROOMS).map(room_number) {
         let archive = harness.archive(&room_jid(room).expect("a room"));
         for occupant in &harness.users {
-            let broken = violations_for(&harness.users, occupant, room, &archive).into_iter();
-            violations.extend(broken.map(|RuleViolation { rule, details }| {
+            let found_violations = violations_for(&harness.users, occupant, room, &archive).into_iter();
+            violations.extend(found_violations.map(|RuleViolation { rule, details }| {
                 RuleViolation::new(rule, format!("{details} (as {} has seen room {room})", occupant.number))
             }));
         }
@@ -198,7 +198,7 @@ fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
 
 /// Returns a room's rule violations as seen by one occupant.
 fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &[Row]) -> Vec<RuleViolation> {
-    let seen = received_in(occupant, room);
+    let seen = messages_received_in_room(occupant, room);
     let received: Vec<Line> =
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
     let events = users.iter().flat_map(|it| it.events.iter().cloned());
@@ -206,23 +206,23 @@ fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &
     let is_visitor = |number: u32| VISITORS.contains(&(number as usize));
     violations
         .retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
-    let mut broken: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
-    broken.extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
-    if has_left(occupant) || is_visitor(occupant.number) {
-        return broken;
+    let mut found_violations: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
+    found_violations.extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
+    if has_lost_session(occupant) || is_visitor(occupant.number) {
+        return found_violations;
     }
     let allowed: Vec<u32> =
-        users.iter().filter(|it| has_left(it) || is_visitor(it.number)).map(|it| it.number).collect();
-    let moved = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
-    broken.extend(moved.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
+        users.iter().filter(|it| has_lost_session(it) || is_visitor(it.number)).map(|it| it.number).collect();
+    let unexpected = unexpected_changes(&occupant.occupancy_changes, room, &allowed);
+    found_violations.extend(unexpected.into_iter().map(|details| RuleViolation::new("OccupantsStay", details)));
     if is_last_message_refused(&occupant.events, room) {
-        broken.push(RuleViolation::new("OccupantsStay", "the room refused the occupant's last message"));
+        found_violations.push(RuleViolation::new("OccupantsStay", "the room refused the occupant's last message"));
     }
-    broken
+    found_violations
 }
 
 /// Whether an occupant's session ended, which removes it from all rooms.
-fn has_left(occupant: &ChatUser) -> bool {
+fn has_lost_session(occupant: &ChatUser) -> bool {
     occupant.events.contains(&Event::NewSession)
 }
 
@@ -231,7 +231,7 @@ fn was_disconnected(occupant: &ChatUser) -> bool {
 }
 
 /// The messages that an occupant received from a room while it was in the room.
-fn received_in(occupant: &ChatUser, room: u32) -> Vec<Event> {
+fn messages_received_in_room(occupant: &ChatUser, room: u32) -> Vec<Event> {
     let is_from_room = |event: &&Event| match event {
         Event::Received(line) => line.to == room,
         Event::Altered(_) => true,

@@ -7,7 +7,7 @@ use vesta_xmpp::payload::roster::{Roster, Subscription};
 use vesta_xmpp::{Envelope, IqType, PresenceType, StanzaType};
 
 use super::client::{Client, ClientEvent};
-use super::harness::{SimulatedUser, account, number_of};
+use super::harness::{SimulatedUser, account, account_number_of};
 use super::runs::RuleViolation;
 
 /// A simulated client with its view of roster and presence. Contacts are identified by number.
@@ -106,7 +106,7 @@ impl RosterUser {
     }
 
     fn handle_stanza(&mut self, stanza: &Envelope) {
-        let from = stanza.from.as_ref().and_then(|from| number_of(from.as_str())).filter(|it| *it != self.number);
+        let from = stanza.from.as_ref().and_then(|from| account_number_of(from.as_str())).filter(|it| *it != self.number);
         let id = stanza.id.as_deref().unwrap_or_default().to_owned();
         tracing::debug!(talker = self.number, from, id, "received {:?} {:?}", stanza.kind, stanza.content);
         match (stanza.kind, from) {
@@ -136,7 +136,7 @@ impl RosterUser {
     fn update_roster(&mut self, stanza: &Envelope) {
         let roster = stanza.payload_element().ok().flatten().and_then(|payload| Roster::parse(&payload).ok());
         for item in roster.unwrap_or_default().items {
-            self.roster.insert(number_of(item.jid.as_str()).expect("a simulated account"), item.subscription);
+            self.roster.insert(account_number_of(item.jid.as_str()).expect("a simulated account"), item.subscription);
         }
     }
 }

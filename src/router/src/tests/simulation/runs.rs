@@ -61,11 +61,11 @@ impl Outcome {
         start: Instant,
         violations: Vec<RuleViolation>,
         acked: usize,
-        seen: &impl Debug,
+        observed: &impl Debug,
     ) -> Self {
         violations.iter().for_each(|RuleViolation { rule, details }| println!("seed {seed} breaks {rule}: {details}"));
         let mut hasher = DefaultHasher::new();
-        (format!("{seen:?}"), start.elapsed()).hash(&mut hasher);
+        (format!("{observed:?}"), start.elapsed()).hash(&mut hasher);
         let mut violated_rules: Vec<_> = violations.into_iter().map(|violation| violation.rule).collect();
         violated_rules.sort();
         violated_rules.dedup();
@@ -74,9 +74,9 @@ impl Outcome {
 
     /// Builds the outcome of a run from its message history.
     pub(super) fn from_history(seed: u64, start: Instant, violations: Vec<RuleViolation>, history: &History) -> Self {
-        let seen = summary(history);
-        println!("seed {seed}: {seen:?}");
-        Self::new(seed, start, violations, seen.acked, history)
+        let observed = summary(history);
+        println!("seed {seed}: {observed:?}");
+        Self::new(seed, start, violations, observed.acked, history)
     }
 
     /// Prints the report line for the parent process.

@@ -97,7 +97,7 @@ fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
     let mut outbox = Outbox::fresh();
     outbox.push(message("a"), 0).expect("the outbox has capacity");
     assert!(outbox.next_unsent().is_some());
-    outbox.unsend();
+    outbox.undo_send();
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
 
@@ -113,13 +113,13 @@ fn ack_for_an_unsent_stanza_is_ignored() {
 #[test]
 fn stored_messages_count_as_received_up_to_the_clients_position() {
     let mut outbox = Outbox::fresh();
-    for logged in [10, 20, 30] {
-        outbox.push(Arc::new(Envelope { logged, ..Envelope::clone(&message("a")) }), 0).expect("the outbox has capacity");
+    for stored_id in [10, 20, 30] {
+        outbox.push(Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) }), 0).expect("the outbox has capacity");
     }
     send_all(&mut outbox);
-    assert_eq!(outbox.delivered_entries(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
+    assert_eq!(outbox.delivered_messages(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
     outbox.confirm(Sequence(1));
-    assert_eq!(outbox.delivered_entries(Sequence(1)), ReceivedMessages::new(0, [10]));
+    assert_eq!(outbox.delivered_messages(Sequence(1)), ReceivedMessages::new(0, [10]));
 }
 
 #[test]
@@ -128,11 +128,11 @@ fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
     for _ in 0..STANZAS_MAX {
         outbox.push(message("a"), 0).expect("the outbox has capacity");
     }
-    assert_eq!(outbox.push(message("b"), 0), Err(Full));
+    assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
     for _ in 0..STANZAS_WITH_BULK_MAX {
         outbox.push_over_limit(message("c"), 0).expect("the hard limit is not reached yet");
     }
-    assert_eq!(outbox.push_over_limit(message("d"), 0), Err(Full));
+    assert_eq!(outbox.push_over_limit(message("d"), 0), Err(OutboxFull));
     assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + STANZAS_WITH_BULK_MAX);
 }
 
@@ -152,8 +152,8 @@ fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
         for _ in 0..STANZAS_MAX {
             outbox.push(message("b"), 0).expect("the outbox has capacity");
         }
-        assert_eq!(outbox.push(bulk, 0), Err(Full));
-        assert_eq!(outbox.push(message("b"), 0), Err(Full));
+        assert_eq!(outbox.push(bulk, 0), Err(OutboxFull));
+        assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
         // Acked stanzas free their space.
         send_all(&mut outbox);
         outbox.confirm(Sequence((STANZAS_WITH_BULK_MAX - 1) as u64));

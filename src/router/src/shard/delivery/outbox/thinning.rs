@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
-use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed, outlives_session};
+use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed, is_rerouted_on_session_end};
 
 /// The most archived room messages that an outbox keeps. The busiest rooms lose theirs first.
 const ROOM_MESSAGES_MAX: usize = 1_000;
@@ -30,8 +30,8 @@ enum Importance {
     Needed,
     Superseded,
     /// A room message. `newer_count` is the number of newer messages from the same room with the same `is_archived`.
-    Ranked {
-        newer: usize,
+    RoomMessage {
+        newer_count: usize,
         is_archived: bool,
     },
 }
@@ -67,7 +67,7 @@ impl<'a> Classifier<'a> {
                 let is_archived = is_archived(stanza);
                 let count = self.rooms.entry((from.bare_str(), is_archived)).or_default();
                 *count += 1;
-                return Importance::Ranked { newer: *count - 1, is_archived };
+                return Importance::RoomMessage { newer_count: *count - 1, is_archived };
             }
             _ if stanza.is_ephemeral() => self.chat_states.insert(from.as_str()),
             _ => true,
@@ -88,12 +88,12 @@ impl Outbox {
             let is_dropped = match importance {
                 Importance::Needed => false,
                 Importance::Superseded => true,
-                Importance::Ranked { newer, is_archived } => newer >= if is_archived { archived } else { unarchived },
+                Importance::RoomMessage { newer_count, is_archived } => newer_count >= if is_archived { archived } else { unarchived },
             };
             if is_dropped {
-                self.load.remove(&it.stanza);
+                self.usage.remove(&it.stanza);
                 it.stanza = PLACEHOLDER.clone();
-                self.load.add(&it.stanza);
+                self.usage.add(&it.stanza);
                 dropped += 1;
             }
         }
@@ -111,7 +111,7 @@ impl Outbox {
                     stanzas_free = stanzas_free.saturating_sub(1);
                     bytes_free = bytes_free.saturating_sub(stanza.weight());
                 }
-                Importance::Ranked { newer: rank, is_archived } => {
+                Importance::RoomMessage { newer_count: rank, is_archived } => {
                     let ranks = &mut ranks[usize::from(is_archived)];
                     ranks.resize(ranks.len().max(rank + 1), (0, 0));
                     ranks[rank] = (ranks[rank].0 + 1, ranks[rank].1 + stanza.weight());
@@ -125,10 +125,10 @@ impl Outbox {
     }
 
     pub(super) fn remove_unsent_placeholders(&mut self) {
-        if self.load.placeholders > 0 {
+        if self.usage.placeholders > 0 {
             let (before, mut indices) = (self.stanzas.len(), 0..);
             self.stanzas.retain(|it| indices.next().is_some_and(|at| at < self.sent) || !is_placeholder(&it.stanza));
-            self.load.placeholders -= before - self.stanzas.len();
+            self.usage.placeholders -= before - self.stanzas.len();
         }
     }
 
@@ -137,7 +137,7 @@ impl Outbox {
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 2] = [
             |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
-            |stanza| !stanza.is_ephemeral() && outlives_session(stanza) && !stanza.flags.has(Flags::COPY),
+            |stanza| !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::COPY),
         ];
         let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
             self.sent().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.weight()).sum()

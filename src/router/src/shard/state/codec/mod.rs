@@ -25,8 +25,8 @@ use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, Shard
 #[error("a shard's Raft log has an entry that this version cannot read: {0}")]
 pub struct CodecError(String);
 
-fn missing(what: &str) -> CodecError {
-    CodecError(format!("{what} is missing"))
+fn missing(field: &str) -> CodecError {
+    CodecError(format!("{field} is missing"))
 }
 
 impl From<prost::DecodeError> for CodecError {
@@ -253,7 +253,7 @@ impl Outcome {
 
 impl ShardState {
     pub fn encode(&self) -> Bytes {
-        let records = self.all().map(RecordMessage::from).collect();
+        let records = self.all_records().map(RecordMessage::from).collect();
         let departed = self.all_departed().map(DepartedMessage::from).collect();
         let entities = self.entities().all().map(|(entity, records)| EntityMessage::new(entity, records)).collect();
         let WindowStart { older, newest } = self.window_start();
@@ -395,7 +395,7 @@ mod tests {
             assert_eq!(Outcome::decode(&outcome.encode()).expect("readable"), outcome);
         }
         state.apply(commands().remove(0));
-        let key = state.all().next().expect("a session").session.key;
+        let key = state.all_records().next().expect("a session").session.key;
         state.apply(Command::Change { key, change: SessionChange::Presence(Some(available())) });
         let Command::MakeResumable { resumption, .. } = commands().remove(1) else {
             panic!("the second command is MakeResumable")
@@ -405,7 +405,7 @@ mod tests {
         state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });
         state.apply(Command::Change { key, change: SessionChange::ReadsArchive(StoredId(8)) });
         let read = ShardState::decode(&state.encode()).expect("readable");
-        assert_eq!(read.all().collect::<Vec<_>>(), state.all().collect::<Vec<_>>());
+        assert_eq!(read.all_records().collect::<Vec<_>>(), state.all_records().collect::<Vec<_>>());
         assert!(state.all_departed().count() > 0);
         assert_eq!(read.all_departed().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
         assert_eq!((read.last_session(), read.window_start()), (state.last_session(), state.window_start()));

@@ -27,8 +27,8 @@ impl Mailbox {
 
     /// Updates the slow-reader marker after the client has confirmed stanzas. A client that reads nothing is never marked, so its session
     /// overflows and ends.
-    pub(super) fn note_progress(&mut self, marker: &SlowReader) {
-        self.slow_reader = self.outbox.is_far_behind().then(|| marker.clone());
+    pub(super) fn update_slow_reader_marker(&mut self, marker: &SlowReader) {
+        self.slow_reader = self.outbox.has_large_backlog().then(|| marker.clone());
     }
 }
 
@@ -53,7 +53,7 @@ impl Delivery {
 
     /// Marks a session as overflowing if the outboxes of its account together exceed [`ACCOUNT_BYTES_MAX`]. Returns whether it must now
     /// end.
-    pub fn overflows_account(&self, key: SessionKey, account_sessions: &[SessionKey]) -> bool {
+    pub fn mark_overflowing_if_account_over_limit(&self, key: SessionKey, account_sessions: &[SessionKey]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
         let bytes: usize =

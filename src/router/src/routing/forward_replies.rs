@@ -29,14 +29,14 @@ struct State {
 }
 
 impl State {
-    fn add(&mut self, answer: FromOwner) {
-        match (self.queue.last_mut(), &answer) {
+    fn add(&mut self, reply: FromOwner) {
+        match (self.queue.last_mut(), &reply) {
             (Some(FromOwner::Done { numbers }), FromOwner::Done { numbers: next })
                 if numbers.end().checked_add(1) == Some(*next.start()) =>
             {
                 *numbers = *numbers.start()..=*next.end();
             }
-            _ => self.queue.push(answer),
+            _ => self.queue.push(reply),
         }
     }
 }
@@ -62,14 +62,14 @@ impl ForwardReplies {
         self.send(FromOwner::NotLeader { number, leader });
     }
 
-    pub fn send(&self, answer: FromOwner) {
-        self.state.lock().add(answer);
+    pub fn send(&self, reply: FromOwner) {
+        self.state.lock().add(reply);
         self.wake.notify_one();
     }
 
-    pub fn accepts_frame(&self, shard: ShardId, restarts: bool) -> bool {
+    pub fn accepts_frame(&self, shard: ShardId, is_restart: bool) -> bool {
         let mut state = self.state.lock();
-        if restarts {
+        if is_restart {
             state.refused_shards.remove(&shard);
         }
         !state.refused_shards.contains(&shard)

@@ -28,8 +28,8 @@ pub async fn run(router: Arc<Router>) {
     let mut checked: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
         tick.tick().await;
-        let led = router.led_shards().into_iter().map(|leader| (leader.shard, leader.state.term()));
-        let new: BTreeMap<_, _> = led.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
+        let led_terms = router.led_shards().into_iter().map(|leader| (leader.shard, leader.state.term()));
+        let new: BTreeMap<_, _> = led_terms.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
         if new.is_empty() {
             continue;
         }

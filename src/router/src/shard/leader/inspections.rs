@@ -15,49 +15,49 @@ use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 use super::{ShardLeader, Work, run_inline};
 
 /// Maps each sender and recipient to a token that is cancelled when their newest stanza under inspection is released.
-type LastHeld = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
+type ReleaseTokens = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
 
 #[derive(Default)]
-pub(super) struct HeldStanzas {
+pub(super) struct PendingInspections {
     /// The number of senders in `release_tokens`, so that other traffic takes no lock.
-    senders: AtomicUsize,
-    last_held: Mutex<LastHeld>,
+    sender_count: AtomicUsize,
+    release_tokens: Mutex<ReleaseTokens>,
 }
 
-impl HeldStanzas {
+impl PendingInspections {
     /// The release tokens of the earlier stanzas that `stanza` must wait for. With `None`, returns all of the sender's tokens.
     fn predecessors(&self, sender: &Jid, stanza: Option<&Envelope>) -> Vec<Arc<CancellationToken>> {
-        if self.senders.load(Ordering::Acquire) == 0 {
+        if self.sender_count.load(Ordering::Acquire) == 0 {
             return Vec::new();
         }
-        let last_held = self.last_held.lock();
-        let Some(last_held) = last_held.get(sender) else { return Vec::new() };
+        let release_tokens = self.release_tokens.lock();
+        let Some(release_tokens) = release_tokens.get(sender) else { return Vec::new() };
         // Unavailable presence without `to` leaves all rooms, so it waits for the stanzas to every recipient.
         let is_leaving = |it: &&Envelope| it.to.is_none() && it.kind == StanzaType::Presence(PresenceType::Unavailable);
         match stanza.filter(|it| !is_leaving(it)) {
-            Some(stanza) => last_held.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
-            None => last_held.values().cloned().collect(),
+            Some(stanza) => release_tokens.get(&stanza.to.as_ref().map(Jid::to_bare)).into_iter().cloned().collect(),
+            None => release_tokens.values().cloned().collect(),
         }
     }
 
     fn add(&self, sender: &Jid, to: &Option<BareJid>) -> Arc<CancellationToken> {
-        let (mut last_held, token) = (self.last_held.lock(), Arc::<CancellationToken>::default());
-        last_held.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
-        self.senders.store(last_held.len(), Ordering::Release);
+        let (mut release_tokens, token) = (self.release_tokens.lock(), Arc::<CancellationToken>::default());
+        release_tokens.entry(sender.clone()).or_default().insert(to.clone(), token.clone());
+        self.sender_count.store(release_tokens.len(), Ordering::Release);
         token
     }
 
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
-        let mut last_held = self.last_held.lock();
-        if let Some(own) = last_held.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
+        let mut release_tokens = self.release_tokens.lock();
+        if let Some(own) = release_tokens.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
         {
             own.remove(to);
             if own.is_empty() {
-                last_held.remove(sender);
+                release_tokens.remove(sender);
             }
         }
-        self.senders.store(last_held.len(), Ordering::Release);
-        drop(last_held);
+        self.sender_count.store(release_tokens.len(), Ordering::Release);
+        drop(release_tokens);
         token.cancel();
     }
 }
@@ -72,36 +72,36 @@ impl ShardLeader {
         proceed: impl FnOnce(&Arc<Self>, &Jid, Decision) + Send + 'static,
     ) {
         let pending = self.router.engine().settings().inspector.clone().and_then(|it| it.inspect(&stanza));
-        let predecessors = self.held.predecessors(sender, Some(&stanza));
+        let predecessors = self.inspections.predecessors(sender, Some(&stanza));
         if pending.is_none() && predecessors.is_empty() {
             return proceed(self, sender, Decision::Pass(stanza));
         }
         let to = stanza.to.as_ref().map(Jid::to_bare);
         let pending: PendingDecision = pending.unwrap_or_else(|| Box::pin(std::future::ready(Decision::Pass(stanza))));
-        self.hold(sender.clone(), to, predecessors, pending, proceed);
+        self.run_after_predecessors(sender.clone(), to, predecessors, pending, proceed);
     }
 
     /// Submits a session's end once the plug-ins have decided on all its earlier stanzas.
-    pub fn submit_after_held(self: &Arc<Self>, sender: &Jid, work: Work) {
-        match self.held.predecessors(sender, None) {
-            ahead if ahead.is_empty() => self.submit_or_refuse(sender, work),
-            ahead => self.hold(sender.clone(), None, ahead, std::future::ready(work), Self::submit_or_refuse),
+    pub fn submit_after_inspections(self: &Arc<Self>, sender: &Jid, work: Work) {
+        match self.inspections.predecessors(sender, None) {
+            predecessors if predecessors.is_empty() => self.submit_or_refuse(sender, work),
+            predecessors => self.run_after_predecessors(sender.clone(), None, predecessors, std::future::ready(work), Self::submit_or_refuse),
         }
     }
 
-    fn hold<T: Send + 'static>(
+    fn run_after_predecessors<T: Send + 'static>(
         self: &Arc<Self>,
         sender: Jid,
         to: Option<BareJid>,
-        ahead: Vec<Arc<CancellationToken>>,
+        predecessors: Vec<Arc<CancellationToken>>,
         pending: impl Future<Output = T> + Send + 'static,
         proceed: impl FnOnce(&Arc<Self>, &Jid, T) + Send + 'static,
     ) {
-        let (leader, token) = (self.clone(), self.held.add(&sender, &to));
+        let (leader, token) = (self.clone(), self.inspections.add(&sender, &to));
         let task = async move {
             let waited = leader.state.ended.run_until_cancelled(async {
                 let outcome = pending.await;
-                for earlier in ahead {
+                for earlier in predecessors {
                     earlier.cancelled().await;
                 }
                 outcome
@@ -109,7 +109,7 @@ impl ShardLeader {
             if let Some(outcome) = waited.await.filter(|_| !leader.state.ended.is_cancelled()) {
                 proceed(&leader, &sender, outcome);
             }
-            leader.held.release(&sender, &to, &token);
+            leader.inspections.release(&sender, &to, &token);
         };
         // A rule decides without waiting, and needs no task.
         if let Some(rest) = run_inline(Box::pin(task)) {

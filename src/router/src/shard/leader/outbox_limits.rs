@@ -8,7 +8,7 @@ use super::ShardLeader;
 
 impl ShardLeader {
     /// Refuses a stanza whose sender has nearly filled the outbox of one of the account's sessions.
-    pub(super) fn check_outbox_share(&self, account: &BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
+    pub(super) fn check_sender_outbox_limit(&self, account: &BareJid, stanza: &Envelope) -> Result<(), StanzaError> {
         // A retransmitted stanza may have been delivered already.
         let is_exempt = || stanza.flags.has(Flags::MAYBE_APPLIED) || stanza.flags.has(Flags::MAYBE_DELIVERED);
         let Some(sender) = stanza.from.as_ref().filter(|_| self.delivery.has_slow_readers() && !is_exempt()) else {
@@ -30,9 +30,9 @@ impl ShardLeader {
     }
 
     /// Whether a session must end, because its account's sessions together have too many unconfirmed stanzas.
-    pub(super) fn overflows_account(&self, key: SessionKey) -> bool {
+    pub(super) fn exceeds_account_outbox_limit(&self, key: SessionKey) -> bool {
         let Some(account) = self.state.account_of(key) else { return false };
         let sessions: Vec<_> = self.state.read(|state| state.records(&account).map(|it| it.session.key).collect());
-        sessions.len() > 1 && self.delivery.overflows_account(key, &sessions)
+        sessions.len() > 1 && self.delivery.mark_overflowing_if_account_over_limit(key, &sessions)
     }
 }
