@@ -88,15 +88,15 @@ impl Bytestreams {
         let connect = Element::new(INTERNAL_NAMESPACE, "connect")
             .with("manager", shared.uplink.incarnation().to_string())
             .with("socket", number.to_string());
-        let is_second = call(connect).await?.is_some();
+        let is_second_party = call(connect).await?.is_some();
         stream.write_all(&reply).await.ok()?;
         let (deadline, (reader, writer)) = (Mutex::new(Instant::now() + ACTIVATION_TIMEOUT), stream.split());
-        let touch = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
+        let reset_idle_timer = || *deadline.lock() = Instant::now() + IDLE_TIMEOUT;
         let relay = async {
-            if !is_second {
+            if !is_second_party {
                 return tokio::try_join!(
-                    serve_reads(reader, read_queue, touch),
-                    serve_writes(writer, write_queue, touch)
+                    serve_reads(reader, read_queue, reset_idle_timer),
+                    serve_writes(writer, write_queue, reset_idle_timer)
                 )
                 .ok()
                 .map(drop);
@@ -111,7 +111,7 @@ impl Bytestreams {
             };
             let [manager, socket] =
                 ["manager", "socket"].map(|name| first.attribute(name).and_then(|it| it.parse().ok()));
-            self.relay_stream(shared, (manager?, socket?), (reader, writer), touch).await
+            self.relay_stream(shared, (manager?, socket?), (reader, writer), reset_idle_timer).await
         };
         let expired = async {
             while let until = { *deadline.lock() }
@@ -131,19 +131,19 @@ impl Bytestreams {
         shared: &Shared,
         (manager, socket): (u64, u64),
         (mut reader, mut writer): (ReadHalf<'_>, WriteHalf<'_>),
-        touch: impl Fn(),
+        reset_idle_timer: impl Fn(),
     ) -> Option<()> {
-        let touch = &touch;
+        let reset_idle_timer = &reset_idle_timer;
         let header = |kind: u8| BytesMut::from(&[&[kind][..], &socket.to_be_bytes()].concat()[..]);
         let exchange = |request: Bytes| async move {
             let response = match manager == shared.uplink.incarnation() {
                 true => self.handle_request(request).await,
                 false => shared.uplink.relay(manager, request).await.unwrap_or_default(),
             };
-            touch();
+            reset_idle_timer();
             if response.is_empty() { Err(()) } else { Ok(response.slice(1..)) }
         };
-        let up = async {
+        let upstream = async {
             loop {
                 let mut request = header(WRITE);
                 request.reserve(CHUNK_BYTES);
@@ -155,7 +155,7 @@ impl Bytestreams {
                 }
             }
         };
-        let down = async {
+        let downstream = async {
             loop {
                 match exchange(header(READ).freeze()).await? {
                     bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
@@ -163,7 +163,7 @@ impl Bytestreams {
                 }
             }
         };
-        tokio::try_join!(up, down).ok().map(drop)
+        tokio::try_join!(upstream, downstream).ok().map(drop)
     }
 }
 
@@ -179,12 +179,12 @@ async fn handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES
 async fn serve_reads(
     mut reader: ReadHalf<'_>,
     mut queue: mpsc::Receiver<Operation>,
-    touch: impl Fn(),
+    reset_idle_timer: impl Fn(),
 ) -> Result<(), ()> {
     while let Some((_, response)) = queue.recv().await {
         let mut bytes = BytesMut::with_capacity(1 + CHUNK_BYTES);
         bytes.put_u8(READ);
-        touch();
+        reset_idle_timer();
         let count = reader.read_buf(&mut bytes).await.map_err(drop)?;
         response.send(bytes.freeze()).map_err(drop)?;
         if count == 0 {
@@ -197,10 +197,10 @@ async fn serve_reads(
 async fn serve_writes(
     mut writer: WriteHalf<'_>,
     mut queue: mpsc::Receiver<Operation>,
-    touch: impl Fn(),
+    reset_idle_timer: impl Fn(),
 ) -> Result<(), ()> {
     while let Some((bytes, response)) = queue.recv().await {
-        touch();
+        reset_idle_timer();
         if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await }.map_err(drop)?;
         response.send(Bytes::from_static(&[WRITE])).map_err(drop)?;
         if bytes.is_empty() {

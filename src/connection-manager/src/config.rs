@@ -67,14 +67,14 @@ pub struct Config {
 impl Config {
     /// A configuration with the default ports and limits, TLS data under `directory`, and a router in the same process.
     pub fn new(hosts: Vec<String>, directory: PathBuf) -> Self {
-        let any = |port| {
+        let wildcard_addresses = |port| {
             vec![SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)), SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))]
         };
         Self {
             name: "connection-manager".into(),
             hosts,
-            starttls: any(5222),
-            direct_tls: any(5223),
+            starttls: wildcard_addresses(5222),
+            direct_tls: wildcard_addresses(5223),
             web: Default::default(),
             acme: None,
             peers: None,

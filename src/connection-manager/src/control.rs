@@ -45,7 +45,7 @@ impl Control {
 
     /// Bans an address. A zero duration lifts its ban.
     pub async fn set_ban(&self, network: IpAddr, duration: Duration) {
-        let watch = &self.shared.admission.reputation;
-        if duration.is_zero() { watch.lift_ban(network).await } else { watch.ban(network, duration).await }
+        let reputation = &self.shared.admission.reputation;
+        if duration.is_zero() { reputation.lift_ban(network).await } else { reputation.ban(network, duration).await }
     }
 }

@@ -76,7 +76,7 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
     tracing::info!(sessions = live_sessions(shared).len(), within = ?timing.timeout, "draining: moving clients to other connection managers");
     sleep_until(schedule.accept_until).await;
     accepting.cancel();
-    let mut asked = Vec::new();
+    let mut disconnected = Vec::new();
     for wave in 0..WAVES {
         let now_s = shared.clock.now_s();
         let idlest = select_idlest(live_sessions(shared), WAVES - wave, |session| session.idle_seconds(now_s));
@@ -84,7 +84,7 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
             break;
         }
         idlest.iter().for_each(|session| end_stream(session));
-        asked.extend(idlest);
+        disconnected.extend(idlest);
         sleep_until(schedule.accept_until + schedule.wave_interval * (wave + 1)).await;
     }
     // End the unbound connections.
@@ -94,16 +94,16 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
         loop {
             let late = live_sessions(shared);
             late.iter().for_each(|session| end_stream(session));
-            asked.extend(late);
-            if asked.iter().all(|session| session.is_finished()) {
+            disconnected.extend(late);
+            if disconnected.iter().all(|session| session.is_finished()) {
                 return;
             }
             sleep(POLL_INTERVAL).await;
         }
     };
     let _ = timeout_at(schedule.resume_deadline, all_moved).await;
-    let left = asked.iter().filter(|session| !session.is_finished()).count();
-    tracing::info!(asked = asked.len(), not_yet_back = left, "drain finished");
+    let left = disconnected.iter().filter(|session| !session.is_finished()).count();
+    tracing::info!(asked = disconnected.len(), not_yet_back = left, "drain finished");
 }
 
 /// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of remaining waves.
@@ -117,10 +117,10 @@ pub(crate) fn disconnect_idlest(shared: &Shared, shard: ShardId, waves: u32) -> 
 }
 
 /// Selects the longest-idle sessions for this wave. `waves` is the number of remaining waves, including this one.
-fn select_idlest<T>(mut sessions: Vec<T>, waves: u32, silent_s: impl Fn(&T) -> u32) -> Vec<T> {
-    let share = sessions.len().div_ceil(waves as usize);
-    sessions.sort_by_cached_key(|session| std::cmp::Reverse(silent_s(session)));
-    sessions.truncate(share);
+fn select_idlest<T>(mut sessions: Vec<T>, waves: u32, idle_seconds: impl Fn(&T) -> u32) -> Vec<T> {
+    let wave_size = sessions.len().div_ceil(waves as usize);
+    sessions.sort_by_cached_key(|session| std::cmp::Reverse(idle_seconds(session)));
+    sessions.truncate(wave_size);
     sessions
 }
 
@@ -174,8 +174,8 @@ mod tests {
         let mut idle_times = vec![5, 0, 70, 3, 900, 1, 20];
         let mut waves = Vec::new();
         for left in (1..=4).rev() {
-            let wave = select_idlest(idle_times.clone(), left, |silent_s| *silent_s);
-            idle_times.retain(|silent_s| !wave.contains(silent_s));
+            let wave = select_idlest(idle_times.clone(), left, |idle_seconds| *idle_seconds);
+            idle_times.retain(|idle_seconds| !wave.contains(idle_seconds));
             waves.push(wave);
         }
         assert_eq!(waves, [vec![900, 70], vec![20, 5], vec![3, 1], vec![0]]);

@@ -43,14 +43,14 @@ pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: Cancell
         shared.uplink.set_unreachable_shards(
             leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect(),
         );
-        let mut asked = 0;
+        let mut disconnected = 0;
         for (shard, leaderless) in leaderless.iter_mut().filter(|(_, leaderless)| is_overdue(leaderless)) {
-            asked += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
+            disconnected += drain::disconnect_idlest(&shared, *shard, leaderless.waves_left);
             leaderless.waves_left = leaderless.waves_left.saturating_sub(1).max(1);
         }
-        if asked > 0 {
+        if disconnected > 0 {
             tracing::warn!(
-                clients = asked,
+                clients = disconnected,
                 "shard leaders are unreachable; asking their clients to reconnect. Check `vesta ctl cluster status`"
             );
         }

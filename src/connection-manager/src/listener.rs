@@ -88,8 +88,8 @@ impl Listener {
         let Some(reservation) = shared.admission.reserve() else { return };
         let (web, protocol) = (web.clone(), self.protocol);
         shared.connections.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
-            let (mut stream, task) = (stream, &web.shared);
-            let header = timeout(task.limits.handshake_timeout, proxy_protocol::client_address(&mut stream)).await;
+            let (mut stream, shared_context) = (stream, &web.shared);
+            let header = timeout(shared_context.limits.handshake_timeout, proxy_protocol::client_address(&mut stream)).await;
             drop(reservation);
             match header {
                 Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
@@ -99,7 +99,7 @@ impl Listener {
                 Ok(Err(error)) => {
                     tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")
                 }
-                Err(_) => task.metrics.record_limit(LimitLabel::Handshake),
+                Err(_) => shared_context.metrics.record_limit(LimitLabel::Handshake),
             }
         }));
     }

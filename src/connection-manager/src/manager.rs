@@ -179,7 +179,7 @@ impl Handle {
             self.tasks.spawn(listener.run(self.web.clone(), self.accepting.clone()));
         }
         self.web.start();
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dials(self.shared.clone())));
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dial_requests(self.shared.clone())));
         if let Some(acme) = self.acme.clone() {
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }
@@ -199,14 +199,14 @@ impl Handle {
     /// reach the leaders of all shards. Afterwards a majority is enough, because a leaderless shard is equally unavailable from every other
     /// manager.
     pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
-        let (shared, leaving, acme) = (self.shared.clone(), self.draining.clone(), self.acme.clone());
-        let was_complete = AtomicBool::new(false);
+        let (shared, draining, acme) = (self.shared.clone(), self.draining.clone(), self.acme.clone());
+        let has_reached_all_leaders = AtomicBool::new(false);
         move || {
             if shared.uplink.reaches_all_leaders() {
-                was_complete.store(true, Ordering::Relaxed);
+                has_reached_all_leaders.store(true, Ordering::Relaxed);
             }
-            let is_linked = was_complete.load(Ordering::Relaxed) && shared.uplink.reaches_most_leaders();
-            !leaving.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded())
+            let is_linked = has_reached_all_leaders.load(Ordering::Relaxed) && shared.uplink.reaches_most_leaders();
+            !draining.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded())
         }
     }
 
@@ -230,7 +230,7 @@ impl Handle {
     pub fn connect(&self) -> tokio::io::DuplexStream {
         /// The buffer size in each direction.
         const BYTES_MAX: usize = 1024 * 1024;
-        let (near, far) = tokio::io::duplex(BYTES_MAX);
+        let (client_end, server_end) = tokio::io::duplex(BYTES_MAX);
         let admitted = self.shared.admission.admit(
             [127, 0, 0, 1].into(),
             crate::metrics::TransportLabel::Starttls,
@@ -238,12 +238,12 @@ impl Handle {
         );
         if let Some(admitted) = admitted {
             self.shared.serve(
-                crate::connection::Transport::Memory(far),
+                crate::connection::Transport::Memory(server_end),
                 admitted,
                 crate::connection::Encryption::Starttls,
             );
         }
-        near
+        client_end
     }
 
     /// Visits every session, for tests.

@@ -31,7 +31,7 @@ type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 /// The metric series that every stanza updates. Their labels are resolved once, at start-up.
 #[derive(Clone, Debug)]
-struct PerStanza {
+struct StanzaMetrics {
     stanzas: Family<Labels<2>, Counter>,
     /// Stanzas read from clients, indexed in the order of [`STANZA_KINDS`].
     read: [Counter; 3],
@@ -41,7 +41,7 @@ struct PerStanza {
     room: Histogram,
 }
 
-impl Default for PerStanza {
+impl Default for StanzaMetrics {
     fn default() -> Self {
         let (stanzas, delivery): (Family<Labels<2>, Counter>, Family<Labels<1>, Histogram>) = Default::default();
         let [read, written] = ["in", "out"].map(|direction| {
@@ -52,7 +52,7 @@ impl Default for PerStanza {
     }
 }
 
-fn index_of(kind: StanzaType) -> usize {
+fn stanza_kind_index(kind: StanzaType) -> usize {
     match kind {
         StanzaType::Message(_) => 0,
         StanzaType::Presence(_) => 1,
@@ -206,7 +206,7 @@ pub struct Metrics {
     pub(crate) file_bytes: Family<Labels<1>, Counter>,
     /// ACME orders, by result.
     pub(crate) acme_orders: Family<ByResult, Counter>,
-    per_stanza: PerStanza,
+    per_stanza: StanzaMetrics,
     errors: Family<Labels<1>, Counter>,
     closed_streams: Family<Labels<1>, Counter>,
     logins: Family<Labels<2>, Counter>,
@@ -228,13 +228,13 @@ impl Metrics {
     /// Counts a stanza from a client.
     pub(crate) fn stanza_read(&self, kind: StanzaType) {
         self.stanzas_in.inc();
-        self.per_stanza.read[index_of(kind)].inc();
+        self.per_stanza.read[stanza_kind_index(kind)].inc();
     }
 
     /// Records a stanza that was queued for `recipients` clients.
     pub(crate) fn stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
         self.stanzas_out.inc_by(recipients);
-        self.per_stanza.written[index_of(stanza.kind)].inc_by(recipients);
+        self.per_stanza.written[stanza_kind_index(stanza.kind)].inc_by(recipients);
         let histogram = match stanza.kind {
             kind if kind.is_error() => return self.stanza_error(stanza, recipients),
             StanzaType::Message(MessageType::Groupchat) => &self.per_stanza.room,

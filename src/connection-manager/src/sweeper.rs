@@ -26,17 +26,17 @@ pub(crate) async fn run(shared: Arc<Shared>, config: LivenessConfig, stop: Cance
 fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     let (mut total, mut windows, mut outputs) = (QueueSizes::default(), QueueLevel::default(), QueueLevel::default());
     shared.uplink.for_each_session(|session| {
-        let waiting = session.queue_sizes();
-        windows = windows.merge(QueueLevel::of(waiting.unaccepted, window::STANZAS_MAX));
-        let bytes = QueueLevel { items: 0, ..QueueLevel::of(waiting.outgoing_bytes, shared.limits.outgoing_bytes) };
-        outputs = outputs.merge(QueueLevel::of(waiting.outgoing_stanzas, shared.limits.outgoing_stanzas)).merge(bytes);
-        total.unaccepted += waiting.unaccepted;
-        total.outgoing_bytes += waiting.outgoing_bytes;
-        total.detached += waiting.detached;
-        if waiting.detached > 0 {
+        let sizes = session.queue_sizes();
+        windows = windows.merge(QueueLevel::of(sizes.unaccepted, window::STANZAS_MAX));
+        let bytes = QueueLevel { items: 0, ..QueueLevel::of(sizes.outgoing_bytes, shared.limits.outgoing_bytes) };
+        outputs = outputs.merge(QueueLevel::of(sizes.outgoing_stanzas, shared.limits.outgoing_stanzas)).merge(bytes);
+        total.unaccepted += sizes.unaccepted;
+        total.outgoing_bytes += sizes.outgoing_bytes;
+        total.detached += sizes.detached;
+        if sizes.detached > 0 {
             // Drop a session that expired long ago without any router ending it.
             if session.is_long_expired(now_s) {
-                shared.uplink.forget(session);
+                shared.uplink.remove_expired(session);
             }
             return;
         }
@@ -50,7 +50,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     shared.metrics.detached.set(total.detached as i64);
     CLIENT_WINDOW.report(windows);
     CLIENT_OUTPUT.report(outputs);
-    shared.login_queue.report();
+    shared.login_queue.report_metrics();
     shared.uplink.report_metrics();
 }
 

@@ -63,8 +63,8 @@ impl Established {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<StreamEnd> {
         let session = self.handle.session();
         session.register_waker(cx);
-        if let Some(ending) = session.close_cause() {
-            return Poll::Ready(StreamEnd::Failed(ending));
+        if let Some(cause) = session.close_cause() {
+            return Poll::Ready(StreamEnd::Failed(cause));
         }
         for _ in 0..READS_PER_POLL {
             if let Poll::Ready(Err(_)) = self.output.poll(cx, &mut self.transport, session, &self.shared) {
@@ -86,7 +86,7 @@ impl Established {
         self.shared.metrics.stream_closed(match &end {
             StreamEnd::Closed => "closed",
             StreamEnd::Lost => "lost",
-            StreamEnd::Failed(ending) => ending.error.condition.name(),
+            StreamEnd::Failed(cause) => cause.error.condition.name(),
         });
         let mut final_bytes = self.output.into_unwritten(session);
         match &end {

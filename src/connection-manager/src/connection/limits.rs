@@ -49,7 +49,7 @@ impl Admission {
     }
 
     /// The key of an address's quota in a pool: its network. `None` for an exempt address, which has no quota.
-    pub(crate) fn share_key(&self, ip: IpAddr) -> Option<IpAddr> {
+    pub(crate) fn quota_key(&self, ip: IpAddr) -> Option<IpAddr> {
         (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
     }
 
@@ -99,9 +99,9 @@ impl Admission {
             self.metrics.record_limit(limit);
             return None;
         }
-        let by = ByTransport { transport };
-        self.metrics.accepted.get_or_create(&by).inc();
-        self.metrics.connections.get_or_create(&by).inc();
+        let labels = ByTransport { transport };
+        self.metrics.accepted.get_or_create(&labels).inc();
+        self.metrics.connections.get_or_create(&labels).inc();
         let before_login = Some(Box::new(BeforeLogin { _permit: permit.flatten(), account: Arc::default() }));
         Some(AdmittedConnection {
             admission: self.clone(),
@@ -195,7 +195,7 @@ struct BeforeLogin {
 
 impl AdmittedConnection {
     /// The key of this connection's quota in a pool, as in [`Admission::quota_key`].
-    pub(crate) fn share_key(&self) -> Option<IpAddr> {
+    pub(crate) fn quota_key(&self) -> Option<IpAddr> {
         (!self.is_exempt).then_some(self.network)
     }
 
@@ -213,7 +213,7 @@ impl AdmittedConnection {
     }
 
     /// Moves the connection to another transport label in the metrics, after an upgrade to WebSocket.
-    pub(crate) fn upgraded_to(mut self, transport: TransportLabel) -> Self {
+    pub(crate) fn with_transport(mut self, transport: TransportLabel) -> Self {
         let metrics = &self.admission.metrics;
         metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
         metrics.connections.get_or_create(&ByTransport { transport }).inc();
@@ -336,12 +336,12 @@ mod tests {
         let now = Instant::now();
         let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("the connection is admitted");
         let juliet = BareJid::parse("juliet@capulet.example").expect("a JID");
-        let (phone, laptop, source) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
+        let (phone, laptop, other_network) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
         for _ in 0..4 {
             phone.record_login_failure(&juliet).await;
         }
         assert!(!laptop.login_delay(&juliet).await.is_zero());
-        assert!(source.login_delay(&juliet).await.is_zero());
+        assert!(other_network.login_delay(&juliet).await.is_zero());
         laptop.record_login_success(&juliet).await;
         assert!(phone.login_delay(&juliet).await.is_zero());
     }

@@ -24,7 +24,7 @@ use crate::metrics::{LimitLabel, Metrics};
 
 /// The minimum time for which a step may hold its slot.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
-const SLOT_TIME_OVER_SHARE: Duration = Duration::from_millis(50);
+const OVER_QUOTA_SLOT_TIME: Duration = Duration::from_millis(50);
 /// How long a step may hold its slot, as a multiple of the recent average. Under load all steps take longer and must keep their slots, or
 /// concurrency would be unbounded again.
 const SLOT_TIME_FACTOR: f64 = 4.0;
@@ -44,7 +44,7 @@ pub(crate) enum Step {
     Handshake,
 }
 
-const STEPS: usize = 4;
+const STEP_COUNT: usize = 4;
 
 /// The login was refused because memory is short or the queue is too slow. The client should retry later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub(crate) struct LoginQueue {
 struct State {
     free_slots: usize,
     /// One queue per [`Step`], in the same order. All are empty while a slot is free.
-    queues: [StepQueue; STEPS],
+    queues: [StepQueue; STEP_COUNT],
     /// The rate limit on new logins.
     rate_limit: Bucket,
     /// The peak number of queued steps since the last report.
@@ -152,18 +152,18 @@ impl LoginQueue {
     ) -> Result<T, Overloaded> {
         let slot = self.acquire_slot(step).await?;
         let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
-        let is_over_share = permit.is_none();
+        let is_over_quota = permit.is_none();
         let average_duration = self.state.lock().queues[step as usize].average_duration;
         let slot_time =
             Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
-        let done = match timeout(if is_over_share { SLOT_TIME_OVER_SHARE } else { slot_time }, &mut work).await {
+        let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_TIME } else { slot_time }, &mut work).await {
             Ok(done) => done,
             Err(_) => {
                 drop((slot, permit));
                 work.await
             }
         };
-        if !is_over_share {
+        if !is_over_quota {
             let average_duration = &mut self.state.lock().queues[step as usize].average_duration;
             *average_duration += SAMPLE_WEIGHT * (start.elapsed().as_secs_f64() - *average_duration);
         }
@@ -215,7 +215,7 @@ impl LoginQueue {
     }
 
     /// Reports the current queue length, and its peak since the last report.
-    pub(crate) fn report(&self) {
+    pub(crate) fn report_metrics(&self) {
         let mut state = self.state.lock();
         let waiting = state.waiter_count();
         let peak = std::mem::replace(&mut state.peak, waiting);
@@ -303,14 +303,14 @@ mod tests {
             tasks.spawn(async move { login_queue.run(step, async { done.lock().push(step) }).await });
             yield_now().await;
         }
-        login_queue.report();
+        login_queue.report_metrics();
         assert_eq!(login_queue.metrics.logins_waiting.get(), 4);
         drop(slot);
         while let Some(outcome) = tasks.join_next().await {
             assert_eq!(outcome.expect("it does not panic"), Ok(()));
         }
         assert_eq!(*done.lock(), [Step::Resume, Step::Bind, Step::Authenticate, Step::Handshake]);
-        login_queue.report();
+        login_queue.report_metrics();
         assert_eq!((login_queue.metrics.logins_waiting.get(), login_queue.metrics.logins_waiting_peak.get()), (0, 4));
     }
 
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn stalled_handshakes_over_their_share_give_their_places_back_early() {
+    async fn stalled_handshake_over_its_quota_releases_its_slot_early() {
         let (login_queue, mut tasks, start) = (login_queue(|_| ()), JoinSet::new(), Instant::now());
         let staller = login_queue.clone();
         tasks.spawn(async move {
@@ -404,6 +404,6 @@ mod tests {
         });
         yield_now().await;
         assert_eq!(login_queue.run(Step::Handshake, async {}).await, Ok(()));
-        assert_eq!(start.elapsed(), SLOT_TIME_OVER_SHARE);
+        assert_eq!(start.elapsed(), OVER_QUOTA_SLOT_TIME);
     }
 }

@@ -136,11 +136,11 @@ impl Shared {
     /// Runs a TLS handshake once a login slot is free.
     pub(crate) async fn handshake<T>(
         &self,
-        share_key: Option<std::net::IpAddr>,
+        quota_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
     ) -> Result<T, login_queue::Overloaded> {
         self.login_queue
-            .run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(share_key, 1), work)
+            .run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
             .await
     }
 

@@ -4,25 +4,25 @@ use vesta_xmpp::scan::Item;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Secret, ns};
 
-use super::session::Negotiated;
+use super::session::NegotiatedStream;
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, parse_domain, tls};
 use crate::connection::limits::AdmittedConnection;
 use crate::random;
 
 pub(super) async fn accept(
-    env: &PeerContext,
+    context: &PeerContext,
     xml: &mut XmlStream,
     admitted: &AdmittedConnection,
     has_tls: bool,
-) -> Result<Negotiated, CloseCause> {
+) -> Result<NegotiatedStream, CloseCause> {
     if has_tls {
-        tls::accept(env, xml, None).await?;
+        tls::accept(context, xml, None).await?;
     }
     let (name, id) =
         (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::hex(&random::bytes::<16>()));
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
-    let known = name.and_then(|name| Some((BareJid::parse(&name).ok()?, env.config.domains.greeting(&name)?)));
+    let known = name.and_then(|name| Some((BareJid::parse(&name).ok()?, context.config.domains.greeting(&name)?)));
     let (queue, greeting) =
         known.ok_or_else(|| CloseCause::refused(StreamCondition::HostUnknown, "no component has this domain"))?;
     let handshake = match xml.read_item().await? {
@@ -30,7 +30,7 @@ pub(super) async fn accept(
         _ => return Err(StreamCondition::NotAuthorized.into()),
     };
     tokio::time::sleep(admitted.login_delay(&queue).await).await;
-    let expected = env.expected_key(&queue, &id).await?;
+    let expected = context.expected_key(&queue, &id).await?;
     if expected.is_empty() || !Secret::from(expected.as_str()).matches(handshake.as_bytes()) {
         admitted.record_login_failure(&queue).await;
         tracing::warn!(component = %queue, "refused a component whose secret is wrong");
@@ -38,7 +38,7 @@ pub(super) async fn accept(
     }
     admitted.record_login_success(&queue).await;
     tracing::info!(component = %queue, "a component has connected");
-    let mut negotiated = Negotiated::new(queue.clone(), "secret");
-    (negotiated.is_sending, negotiated.senders, negotiated.greeting) = (true, vec![queue.to_string()], Some(greeting));
+    let mut negotiated = NegotiatedStream::new(queue.clone(), "secret");
+    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting) = (true, vec![queue.to_string()], Some(greeting));
     Ok(negotiated)
 }

@@ -15,19 +15,19 @@ fn write(
     name: &str,
     (from, to): (&str, &str),
     id: Option<&str>,
-    verdict: Option<bool>,
+    validity: Option<bool>,
     key: &str,
 ) {
     xml.write(&format!("<db:{name}"));
-    let verdict = verdict.map(|is_valid| if is_valid { "valid" } else { "invalid" });
-    xml.write_attributes(&[("from", Some(from)), ("to", Some(to)), ("id", id), ("type", verdict)]);
+    let result_type = validity.map(|is_valid| if is_valid { "valid" } else { "invalid" });
+    xml.write_attributes(&[("from", Some(from)), ("to", Some(to)), ("id", id), ("type", result_type)]);
     xml.write(">");
     escape_into(&mut xml.output, key);
     xml.write(&format!("</db:{name}>"));
 }
 
 /// Sends a request, and returns whether the peer's answer says "valid".
-async fn request_verdict(
+async fn send_request(
     xml: &mut XmlStream,
     name: &str,
     (local, remote): (&str, &str),
@@ -37,9 +37,9 @@ async fn request_verdict(
     write(xml, name, (local, remote), id, None, key);
     loop {
         let answer = xml.read_element().await?;
-        let is_between = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
+        let has_expected_domains = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
             && parse_domain(answer.attribute("to")).as_deref() == Some(local);
-        if answer.is(NAMESPACE, name) && is_between && id.is_none_or(|id| answer.attribute("id") == Some(id)) {
+        if answer.is(NAMESPACE, name) && has_expected_domains && id.is_none_or(|id| answer.attribute("id") == Some(id)) {
             return Ok(answer.attribute("type") == Some("valid"));
         }
     }
@@ -47,7 +47,7 @@ async fn request_verdict(
 
 /// Authenticates the local domain by dialback on an outgoing stream.
 pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str, key: &str) -> Result<(), CloseCause> {
-    match request_verdict(xml, "result", (local, remote), None, key).await? {
+    match send_request(xml, "result", (local, remote), None, key).await? {
         true => Ok(()),
         false => Err(CloseCause::Lost(format!(
             "the peer has refused dialback; check the certificate and the DNS records of {local}"
@@ -60,22 +60,22 @@ pub(super) struct Request {
     pub(super) local: String,
     pub(super) remote: String,
     /// The stream id that a `verify` asks about.
-    verified_id: Option<String>,
+    stream_id_to_verify: Option<String>,
     key: String,
     /// Whether the peer's certificate already authenticates the domain (XEP-0344).
-    pub(super) is_certified: bool,
+    pub(super) has_valid_certificate: bool,
 }
 
 impl Request {
-    pub(super) fn read(env: &PeerContext, element: &Element, chain: &Chain) -> Result<Self, CloseCause> {
-        let domains = &env.config.domains;
+    pub(super) fn read(context: &PeerContext, element: &Element, chain: &Chain) -> Result<Self, CloseCause> {
+        let domains = &context.config.domains;
         let local = parse_domain(element.attribute("to"))
             .filter(|it| domains.is_local(it))
             .ok_or(StreamCondition::HostUnknown)?;
         let remote = parse_domain(element.attribute("from"))
             .filter(|it| domains.is_remote(it))
             .ok_or(StreamCondition::InvalidFrom)?;
-        let verified_id = match (element.name(), element.attribute("type")) {
+        let stream_id_to_verify = match (element.name(), element.attribute("type")) {
             ("result", None) => None,
             ("verify", None) => Some(element.attribute("id").unwrap_or_default().to_owned()),
             _ => {
@@ -85,9 +85,9 @@ impl Request {
                 ));
             }
         };
-        let verdict = env.config.trust.verify(chain, &remote);
+        let verification = context.config.trust.verify(chain, &remote);
         if let Some(cause) =
-            verdict.as_ref().err().filter(|_| verified_id.is_none() && !domains.allows_dialback(&remote))
+            verification.as_ref().err().filter(|_| stream_id_to_verify.is_none() && !domains.allows_dialback(&remote))
         {
             tracing::info!(
                 domain = remote,
@@ -99,32 +99,32 @@ impl Request {
                 format!("your certificate is not valid for {remote}: {cause}"),
             ));
         }
-        Ok(Self { local, remote, verified_id, key: element.text().trim().to_owned(), is_certified: verdict.is_ok() })
+        Ok(Self { local, remote, stream_id_to_verify, key: element.text().trim().to_owned(), has_valid_certificate: verification.is_ok() })
     }
 
     pub(super) fn is_authentication(&self) -> bool {
-        self.verified_id.is_none()
+        self.stream_id_to_verify.is_none()
     }
 
     /// Returns the request and whether its key is valid. `stream_id` and `quota_key` identify the requesting stream and its address.
     pub(super) async fn check(
         self,
-        env: PeerContext,
+        context: PeerContext,
         stream_id: String,
-        share_key: Option<std::net::IpAddr>,
+        quota_key: Option<std::net::IpAddr>,
     ) -> (Self, bool) {
         let check = async {
-            match &self.verified_id {
+            match &self.stream_id_to_verify {
                 Some(id) => {
-                    let expected = env.expected_key(&queue_address(&self.local, &self.remote)?, id).await?;
+                    let expected = context.expected_key(&queue_address(&self.local, &self.remote)?, id).await?;
                     Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
                 }
-                None if self.is_certified => Ok(true),
+                None if self.has_valid_certificate => Ok(true),
                 None => {
-                    let _permit = env.shared.admission.budgets.dialbacks.take(share_key, 1).await;
-                    let mut xml = outgoing::open(&env, &self.local, &self.remote, &mut Vec::new()).await?.xml;
+                    let _permit = context.shared.admission.budgets.dialbacks.take(quota_key, 1).await;
+                    let mut xml = outgoing::open(&context, &self.local, &self.remote, &mut Vec::new()).await?.xml;
                     let is_valid =
-                        request_verdict(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key)
+                        send_request(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key)
                             .await?;
                     xml.close(&CloseCause::Closed).await;
                     Ok(is_valid)
@@ -132,12 +132,12 @@ impl Request {
             }
         };
         let failed = |error: &CloseCause| tracing::info!(domain = self.remote, %error, "cannot verify a dialback key");
-        let is_valid = env.negotiate(check).await.inspect_err(failed).unwrap_or(false);
+        let is_valid = context.negotiate(check).await.inspect_err(failed).unwrap_or(false);
         (self, is_valid)
     }
 
     pub(super) fn write_answer(&self, xml: &mut XmlStream, is_valid: bool) {
         let name = if self.is_authentication() { "result" } else { "verify" };
-        write(xml, name, (&self.local, &self.remote), self.verified_id.as_deref(), Some(is_valid), "");
+        write(xml, name, (&self.local, &self.remote), self.stream_id_to_verify.as_deref(), Some(is_valid), "");
     }
 }

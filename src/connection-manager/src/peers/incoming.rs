@@ -4,20 +4,20 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, ns};
 
-use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, Negotiated};
+use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, parse_domain, queue_address, tls};
 use crate::random;
 
 /// Answers the peer's header. Returns the local domain, the peer's claimed domain and the stream's id.
-async fn answer_header(env: &PeerContext, xml: &mut XmlStream) -> Result<(String, Option<String>, String), CloseCause> {
+async fn answer_header(context: &PeerContext, xml: &mut XmlStream) -> Result<(String, Option<String>, String), CloseCause> {
     xml.restart();
     let header = xml.read_header(ns::SERVER).await?;
     let (local, remote, id) =
         (parse_domain(header.to.as_deref()), parse_domain(header.from.as_deref()), random::hex(&random::bytes::<16>()));
     xml.write_header(ns::SERVER, &[("from", local.as_deref()), ("to", remote.as_deref()), ("id", Some(&id))]);
-    let local = local.filter(|local| env.config.domains.is_local(local)).ok_or(StreamCondition::HostUnknown)?;
-    if remote.as_ref().is_some_and(|remote| !env.config.domains.is_remote(remote)) {
+    let local = local.filter(|local| context.config.domains.is_local(local)).ok_or(StreamCondition::HostUnknown)?;
+    if remote.as_ref().is_some_and(|remote| !context.config.domains.is_remote(remote)) {
         return Err(CloseCause::refused(
             StreamCondition::PolicyViolation,
             "this server does not federate with your domain",
@@ -26,10 +26,10 @@ async fn answer_header(env: &PeerContext, xml: &mut XmlStream) -> Result<(String
     Ok((local, remote, id))
 }
 
-fn write_features(env: &PeerContext, xml: &mut XmlStream, mut features: Vec<Element>) {
+fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<Element>) {
     let limit = |name, value: u64| Element::new(ns::STREAM_LIMITS, name).with_text(value.to_string());
     let limits =
-        [limit("max-bytes", env.config.stanza_bytes as u64), limit("idle-seconds", env.config.idle_timeout.as_secs())];
+        [limit("max-bytes", context.config.stanza_bytes as u64), limit("idle-seconds", context.config.idle_timeout.as_secs())];
     features.extend([
         Element::new(ns::STREAM_LIMITS, "limits").with_children(limits),
         vesta_xmpp::management::feature(),
@@ -40,31 +40,31 @@ fn write_features(env: &PeerContext, xml: &mut XmlStream, mut features: Vec<Elem
     xml.write("</stream:features>");
 }
 
-pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, is_direct: bool) -> Result<Negotiated, CloseCause> {
+pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, is_direct: bool) -> Result<NegotiatedStream, CloseCause> {
     let mut local_domain = None;
     if !is_direct {
-        local_domain = Some(answer_header(env, xml).await?.0);
+        local_domain = Some(answer_header(context, xml).await?.0);
         xml.write(&format!("<stream:features><starttls xmlns='{}'><required/></starttls></stream:features>", ns::TLS));
         if !xml.read_element().await?.is(ns::TLS, "starttls") {
             return Err(CloseCause::refused(StreamCondition::PolicyViolation, "TLS is required"));
         }
         xml.send(&Element::new(ns::TLS, "proceed"));
     }
-    let chain = tls::accept(env, xml, local_domain.as_deref()).await?;
-    let (local, remote, id) = answer_header(env, xml).await?;
-    let certified = remote.clone().filter(|remote| env.config.trust.verify(&chain, remote).is_ok());
+    let chain = tls::accept(context, xml, local_domain.as_deref()).await?;
+    let (local, remote, id) = answer_header(context, xml).await?;
+    let certificate_domain = remote.clone().filter(|remote| context.config.trust.verify(&chain, remote).is_ok());
     let external =
         Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
     let dialback = Element::new("urn:xmpp:features:dialback", "dialback");
-    let offered = certified.as_ref().map(|_| [external, Element::new(BIDI_FEATURE, "bidi")]);
-    write_features(env, xml, offered.into_iter().flatten().chain([dialback]).collect());
+    let offered = certificate_domain.as_ref().map(|_| [external, Element::new(BIDI_FEATURE, "bidi")]);
+    write_features(context, xml, offered.into_iter().flatten().chain([dialback]).collect());
 
     let mut element = xml.read_element().await?;
-    let is_bidi = element.is(BIDI, "bidi") && certified.is_some();
+    let is_bidi = element.is(BIDI, "bidi") && certificate_domain.is_some();
     if element.is(BIDI, "bidi") {
         element = xml.read_element().await?;
     }
-    let mut negotiated = Negotiated::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
+    let mut negotiated = NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
     (negotiated.will_send, negotiated.is_incoming) = (is_bidi, true);
     if !element.is(ns::SASL, "auth") {
         (negotiated.first_element, negotiated.dialback) = (Some(element), Some((id, chain)));
@@ -77,18 +77,18 @@ pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, is_direct: bo
             .as_ref()
             .is_some_and(|it| it.is_empty() || parse_domain(str::from_utf8(it).ok()).as_ref() == Some(remote))
     };
-    let Some(remote) = certified.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
+    let Some(remote) = certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
         (negotiated.will_send, negotiated.dialback) = (false, Some((id, chain)));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));
-    let (_, restarted_from, id) = answer_header(env, xml).await?;
+    let (_, restarted_from, id) = answer_header(context, xml).await?;
     if restarted_from.is_some_and(|restarted_from| restarted_from != remote) {
         return Err(StreamCondition::InvalidFrom.into());
     }
-    write_features(env, xml, Vec::new());
-    (negotiated.senders, negotiated.dialback) = (vec![remote], Some((id, chain)));
+    write_features(context, xml, Vec::new());
+    (negotiated.authenticated_domains, negotiated.dialback) = (vec![remote], Some((id, chain)));
     Ok(negotiated)
 }

@@ -99,7 +99,7 @@ impl PeerContext {
     /// Asks a router for the dialback key or the component's handshake value for a stream id.
     async fn expected_key(&self, queue: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
         let reply =
-            self.shared.uplink.call_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
+            self.shared.uplink.call_peer_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
         reply.map(|reply| reply.key).ok_or_else(CloseCause::no_router)
     }
 
@@ -125,7 +125,7 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
 pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
-    let Some((env, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
+    let Some((context, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
     else {
         return;
     };
@@ -133,12 +133,12 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
         let mut xml = XmlStream::new(socket);
         let negotiation = async {
             match is_component {
-                true => component::accept(&env, &mut xml, &admitted, kind == ListenerKind::ComponentTls).await,
-                false => incoming::accept(&env, &mut xml, kind == ListenerKind::DirectTls).await,
+                true => component::accept(&context, &mut xml, &admitted, kind == ListenerKind::ComponentTls).await,
+                false => incoming::accept(&context, &mut xml, kind == ListenerKind::DirectTls).await,
             }
         };
-        match env.negotiate(negotiation).await {
-            Ok(negotiated) => Box::pin(session::run(env, xml, negotiated, Some(admitted))).await,
+        match context.negotiate(negotiation).await {
+            Ok(negotiated) => Box::pin(session::run(context, xml, negotiated, Some(admitted))).await,
             Err(error) => {
                 tracing::debug!(%address, %error, "refused a peer's stream");
                 xml.close(&error).await;
@@ -148,22 +148,22 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
 }
 
 /// Opens outgoing streams to other servers when a router requests them.
-pub(crate) async fn serve_dials(shared: Arc<Shared>) {
+pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
     let mut requests = shared.uplink.dial_requests();
     while let Some(queue) = requests.recv().await {
         let shared = shared.clone();
         shared.clone().peers.tasks.spawn(async move {
             let mut steps = vec![];
             let outcome = match PeerContext::new(&shared) {
-                Some(env) => {
-                    env.negotiate(outgoing::connect(&env, &queue, &mut steps)).await.map(|stream| (env, stream))
+                Some(context) => {
+                    context.negotiate(outgoing::connect(&context, &queue, &mut steps)).await.map(|stream| (context, stream))
                 }
                 None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
             };
             match outcome {
-                Ok((env, (xml, negotiated))) => {
+                Ok((context, (xml, negotiated))) => {
                     drop(steps);
-                    Box::pin(session::run(env, xml, negotiated, None)).await
+                    Box::pin(session::run(context, xml, negotiated, None)).await
                 }
                 Err(error) => {
                     steps.push(format!("failed: {error}"));
@@ -171,7 +171,7 @@ pub(crate) async fn serve_dials(shared: Arc<Shared>) {
                     // Ignore the result: if the report is lost, the router times the attempt out.
                     shared
                         .uplink
-                        .call_queue(&queue, Duration::from_secs(10), |_| PeerCall::Failed {
+                        .call_peer_queue(&queue, Duration::from_secs(10), |_| PeerCall::Failed {
                             steps: steps.clone(),
                             is_permanent,
                         })

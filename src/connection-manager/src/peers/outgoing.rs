@@ -4,7 +4,7 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, Negotiated};
+use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, Route, dialback, dns, tls};
 
@@ -29,7 +29,7 @@ async fn exchange_headers(xml: &mut XmlStream, local: &str, remote: &str) -> Res
 }
 
 async fn negotiate_tls(
-    env: &PeerContext,
+    context: &PeerContext,
     mut xml: XmlStream,
     (local, remote): (&str, &str),
     is_direct: bool,
@@ -44,39 +44,39 @@ async fn negotiate_tls(
             return Err(CloseCause::Lost("the peer has refused STARTTLS".into()));
         }
     }
-    let chain = tls::connect(env, &mut xml, local, remote, is_direct).await?;
-    let verdict = env.config.trust.verify(&chain, remote);
-    match &verdict {
+    let chain = tls::connect(context, &mut xml, local, remote, is_direct).await?;
+    let verification = context.config.trust.verify(&chain, remote);
+    match &verification {
         Ok(()) => steps.push(format!("TLS is up, and the certificate is valid for {remote}")),
-        Err(cause) if env.config.domains.allows_dialback(remote) => {
+        Err(cause) if context.config.domains.allows_dialback(remote) => {
             steps.push(format!("TLS is up; the policy accepts an invalid certificate: {cause}"))
         }
         Err(cause) => return Err(CloseCause::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
     }
     let (id, features) = exchange_headers(&mut xml, local, remote).await?;
-    Ok(EncryptedStream { xml, id, features, has_valid_certificate: verdict.is_ok() })
+    Ok(EncryptedStream { xml, id, features, has_valid_certificate: verification.is_ok() })
 }
 
 pub(super) async fn open(
-    env: &PeerContext,
+    context: &PeerContext,
     local: &str,
     remote: &str,
     steps: &mut Vec<String>,
 ) -> Result<EncryptedStream, CloseCause> {
-    if !env.config.domains.is_remote(remote) {
+    if !context.config.domains.is_remote(remote) {
         return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
     }
-    let peers = &env.shared.peers;
+    let peers = &context.shared.peers;
     let _permit = peers.dials.acquire().await;
     let resolver =
         async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(CloseCause::Lost);
     let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
-    let (routes, allowed): (Vec<Route>, _) = match parents.find_map(|name| env.config.routes.get(name)) {
+    let (routes, allowed): (Vec<Route>, _) = match parents.find_map(|name| context.config.routes.get(name)) {
         Some(route) => {
             steps.push(format!("a static route replaces DNS for {remote}"));
             (vec![route.clone()], None)
         }
-        None => (resolver().await?.routes(remote, steps).await?, Some(&env.config.private_ranges[..])),
+        None => (resolver().await?.routes(remote, steps).await?, Some(&context.config.private_ranges[..])),
     };
     let mut errors: Vec<CloseCause> = Vec::new();
     for route in routes {
@@ -93,7 +93,7 @@ pub(super) async fn open(
             ));
             let secured = tokio::time::timeout(
                 super::NEGOTIATION_TIMEOUT / 4,
-                negotiate_tls(env, XmlStream::new(socket), (local, remote), route.is_direct_tls, steps),
+                negotiate_tls(context, XmlStream::new(socket), (local, remote), route.is_direct_tls, steps),
             );
             secured.await.unwrap_or_else(|_| Err(CloseCause::Lost(format!("{address} does not answer"))))
         };
@@ -107,12 +107,12 @@ pub(super) async fn open(
 }
 
 pub(super) async fn connect(
-    env: &PeerContext,
+    context: &PeerContext,
     queue: &BareJid,
     steps: &mut Vec<String>,
-) -> Result<(XmlStream, Negotiated), CloseCause> {
+) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
     let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
-    let EncryptedStream { mut xml, id, mut features, has_valid_certificate } = open(env, local, remote, steps).await?;
+    let EncryptedStream { mut xml, id, mut features, has_valid_certificate } = open(context, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
     if is_bidi {
@@ -130,25 +130,25 @@ pub(super) async fn connect(
         features = exchange_headers(&mut xml, local, remote).await?.1;
     } else {
         steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
-        dialback::prove_domain(&mut xml, local, remote, &env.expected_key(queue, &id).await?).await?;
+        dialback::prove_domain(&mut xml, local, remote, &context.expected_key(queue, &id).await?).await?;
         steps.push("dialback has succeeded".into());
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
-    let mut negotiated = Negotiated::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
+    let mut negotiated = NegotiatedStream::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
     (negotiated.is_sending, negotiated.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
-    negotiated.senders.extend(is_bidi.then(|| remote.to_owned()));
+    negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
     if features.child(MESSAGE_IDS, "ids").is_some() {
         xml.send(&Element::new(MESSAGE_IDS, "ids"));
-        negotiated.has_ids = true;
+        negotiated.has_message_ids = true;
     }
     if features.child(ns::STREAM_MANAGEMENT, "sm").is_some() {
         xml.send(&Element::new(ns::STREAM_MANAGEMENT, "enable"));
-        negotiated.awaits_management = true;
+        negotiated.awaits_sm_enabled = true;
     }
     let options = [
         (is_bidi, "bidirectional"),
-        (negotiated.awaits_management, "stream management"),
-        (negotiated.has_ids, "deduplication"),
+        (negotiated.awaits_sm_enabled, "stream management"),
+        (negotiated.has_message_ids, "deduplication"),
     ];
     let options: Vec<_> = options.into_iter().filter(|(is_on, _)| *is_on).map(|(_, name)| name).collect();
     steps.push(format!(

@@ -10,7 +10,7 @@ use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Flags, Jid, StanzaType};
 
-use super::session::Negotiated;
+use super::session::NegotiatedStream;
 use super::xml::CloseCause;
 use super::{NEGOTIATION_TIMEOUT, PeerContext};
 
@@ -60,12 +60,12 @@ impl Receiver {
 
     pub(super) fn receive(
         &mut self,
-        env: &PeerContext,
-        negotiated: &Negotiated,
+        context: &PeerContext,
+        negotiated: &NegotiatedStream,
         mut stanza: Envelope,
     ) -> Result<(), CloseCause> {
-        let domains = &env.config.domains;
-        if negotiated.senders.is_empty() {
+        let domains = &context.config.domains;
+        if negotiated.authenticated_domains.is_empty() {
             return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
         }
         if negotiated.is_component() {
@@ -74,7 +74,7 @@ impl Receiver {
         let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
             return Err(StreamCondition::ImproperAddressing.into());
         };
-        if !negotiated.senders.iter().any(|domain| domain == from.domain()) {
+        if !negotiated.authenticated_domains.iter().any(|domain| domain == from.domain()) {
             tracing::warn!(peer = negotiated.queue.domain(), %from, "closing a stream that has sent a stanza from another domain");
             return Err(StreamCondition::InvalidFrom.into());
         }
@@ -102,14 +102,14 @@ impl Receiver {
     /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.
     pub(super) fn submit(
         &mut self,
-        env: &PeerContext,
-        negotiated: &Negotiated,
+        context: &PeerContext,
+        negotiated: &NegotiatedStream,
     ) -> Option<BoxFuture<'static, Option<u64>>> {
         if self.pending.is_empty() {
             self.accepted = self.read;
             return None;
         }
-        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.read, env.shared.uplink.clone());
+        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.read, context.shared.uplink.clone());
         let (queue, authentication) = (negotiated.queue.clone(), negotiated.authentication.clone());
         self.bytes = 0;
         let call = move |is_repeated: bool| {
@@ -120,6 +120,6 @@ impl Receiver {
                 .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED));
             PeerCall::Submit { stanzas, authentication: authentication.clone() }
         };
-        Some(Box::pin(async move { uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
+        Some(Box::pin(async move { uplink.call_peer_queue(&queue, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
     }
 }

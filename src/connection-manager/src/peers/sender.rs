@@ -9,7 +9,7 @@ use vesta_wire::peers::{PeerReply, Poll};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, management};
 
-use super::session::{MESSAGE_IDS, Negotiated};
+use super::session::{MESSAGE_IDS, NegotiatedStream};
 
 /// No further batch is fetched while this many stanzas are unacknowledged.
 const UNACKNOWLEDGED_MAX: u64 = 1_024;
@@ -42,7 +42,7 @@ impl Sender {
     pub(super) fn write(
         &mut self,
         reply: PeerReply,
-        negotiated: &Negotiated,
+        negotiated: &NegotiatedStream,
         is_managed: bool,
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
@@ -60,7 +60,7 @@ impl Sender {
             }
             self.position = self.position.max(queued.position);
             let start = out.len();
-            if let Some(id) = queued.id.filter(|_| negotiated.has_ids) {
+            if let Some(id) = queued.id.filter(|_| negotiated.has_message_ids) {
                 write!(out, "<id xmlns='{MESSAGE_IDS}' value='{id:x}'/>").expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn a_new_leaders_retransmission_is_not_written_again_and_waits_for_the_first_copy() {
         let (mut sender, mut out) = (Sender::new(Poll::default()), Vec::new());
-        let negotiated = Negotiated::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
+        let negotiated = NegotiatedStream::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
         let queued = |position| QueuedStanza {
             id: None,
             position,

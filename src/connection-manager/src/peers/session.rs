@@ -38,27 +38,27 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the peer has to send its end tag after this side's.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Per-stream limits on authenticated domains and on dialback requests in progress.
-const SENDERS_MAX: usize = 64;
+const AUTHENTICATED_DOMAINS_MAX: usize = 64;
 const DIALBACKS_MAX: usize = 8;
 /// Reading pauses while this many bytes are waiting to be written to the peer.
 const OUTPUT_MAX: usize = 8 << 20;
 const ANONYMOUS_OUTPUT_MAX: usize = 8 << 10;
 
 /// The outcome of a negotiation.
-pub(super) struct Negotiated {
+pub(super) struct NegotiatedStream {
     pub(super) queue: BareJid,
     pub(super) authentication: Arc<str>,
     pub(super) steps: Arc<str>,
     pub(super) is_incoming: bool,
     /// The domains that the peer may send from.
-    pub(super) senders: Vec<String>,
+    pub(super) authenticated_domains: Vec<String>,
     /// Whether this stream carries the stanzas from the router's outgoing queue to the peer.
     pub(super) is_sending: bool,
     /// Whether the stream will start sending once it is known whether the peer enables stream management.
     pub(super) will_send: bool,
     /// Whether this side has sent `<enable/>` and awaits the answer.
-    pub(super) awaits_management: bool,
-    pub(super) has_ids: bool,
+    pub(super) awaits_sm_enabled: bool,
+    pub(super) has_message_ids: bool,
     pub(super) peer_stanza_bytes: Option<usize>,
     /// The stream's id and the peer's certificates, for dialback requests.
     pub(super) dialback: Option<(String, Chain)>,
@@ -68,21 +68,21 @@ pub(super) struct Negotiated {
     pub(super) greeting: Option<Vec<Envelope>>,
 }
 
-impl Negotiated {
+impl NegotiatedStream {
     pub(super) fn new(queue: BareJid, authentication: &str) -> Self {
-        let (steps, senders, peer_stanza_bytes, dialback, first_element, greeting) = Default::default();
-        let [is_incoming, is_sending, will_send, awaits_management, has_ids] = [false; 5];
+        let (steps, authenticated_domains, peer_stanza_bytes, dialback, first_element, greeting) = Default::default();
+        let [is_incoming, is_sending, will_send, awaits_sm_enabled, has_message_ids] = [false; 5];
         let authentication = authentication.into();
         Self {
             queue,
             authentication,
             steps,
             is_incoming,
-            senders,
+            authenticated_domains,
             is_sending,
             will_send,
-            awaits_management,
-            has_ids,
+            awaits_sm_enabled,
+            has_message_ids,
             peer_stanza_bytes,
             dialback,
             first_element,
@@ -96,10 +96,10 @@ impl Negotiated {
 }
 
 struct Session {
-    env: PeerContext,
+    context: PeerContext,
     admitted: Option<AdmittedConnection>,
     xml: XmlStream,
-    negotiated: Negotiated,
+    negotiated: NegotiatedStream,
     sender: Sender,
     receiver: Receiver,
     is_managed: bool,
@@ -111,7 +111,7 @@ struct Session {
     rates: [Bucket; 2],
     paused_until: Instant,
     /// The times of the last stanza in either direction, the last progress of the output, and the last keepalive.
-    used_at: Instant,
+    last_stanza_at: Instant,
     progressed_at: Instant,
     pinged_at: Instant,
     /// The deadline for the peer's end tag. Set once this side has sent its own.
@@ -120,9 +120,9 @@ struct Session {
 
 /// Serves a negotiated stream until it ends. `admitted` is `None` for a connection that this side has opened.
 pub(super) async fn run(
-    env: PeerContext,
+    context: PeerContext,
     xml: XmlStream,
-    mut negotiated: Negotiated,
+    mut negotiated: NegotiatedStream,
     admitted: Option<AdmittedConnection>,
 ) {
     let (stream, now) = (crate::random::number(), Instant::now());
@@ -136,8 +136,8 @@ pub(super) async fn run(
         ..Poll::default()
     };
     let mut session = Session {
-        rates: [Bucket::new(env.config.stanza_rate, now), Bucket::new(env.config.byte_rate, now)],
-        env,
+        rates: [Bucket::new(context.config.stanza_rate, now), Bucket::new(context.config.byte_rate, now)],
+        context,
         admitted,
         xml,
         negotiated,
@@ -149,7 +149,7 @@ pub(super) async fn run(
         polling: None,
         dialbacks: FuturesUnordered::new(),
         paused_until: now,
-        used_at: now,
+        last_stanza_at: now,
         progressed_at: now,
         pinged_at: now,
         closes_at: None,
@@ -160,11 +160,11 @@ pub(super) async fn run(
 
 impl Session {
     async fn serve(&mut self) -> Result<std::convert::Infallible, CloseCause> {
-        if !self.negotiated.senders.is_empty() {
+        if !self.negotiated.authenticated_domains.is_empty() {
             self.mark_authenticated();
         }
         self.negotiated.first_element.take().map_or(Ok(()), |element| self.handle_element(&element))?;
-        let (stop, mut tick) = (self.env.shared.peers.stop.clone(), Instant::now() + TIMEOUT_CHECK_INTERVAL);
+        let (stop, mut tick) = (self.context.shared.peers.stop.clone(), Instant::now() + TIMEOUT_CHECK_INTERVAL);
         loop {
             let mut may_read = false;
             // Do not read a component's stanzas until the reply to its handshake has been written.
@@ -178,7 +178,7 @@ impl Session {
                     None => may_read = true,
                 }
             }
-            self.start_calls();
+            self.start_router_calls();
             let is_paused = self.paused_until > Instant::now();
             let wake_at = [Some(tick), self.closes_at, is_paused.then_some(self.paused_until)]
                 .into_iter()
@@ -191,7 +191,7 @@ impl Session {
                     // After a failure, `finish` must not acknowledge later stanzas.
                     self.submitting = accepted.is_none().then(|| Box::pin(async { None }) as _);
                     self.receiver.accepted = accepted.ok_or_else(CloseCause::no_router)?;
-                    self.answer_request();
+                    self.answer_ack_request();
                 }
                 Some(reply) = OptionFuture::from(self.polling.as_mut()) => {
                     self.polling = None;
@@ -208,33 +208,33 @@ impl Session {
     }
 
     fn mark_authenticated(&mut self) {
-        self.xml.set_stanza_limit(self.env.config.stanza_bytes);
+        self.xml.set_stanza_limit(self.context.config.stanza_bytes);
         self.admitted.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue));
     }
 
     fn is_anonymous(&self) -> bool {
-        self.negotiated.is_incoming && self.negotiated.senders.is_empty()
+        self.negotiated.is_incoming && self.negotiated.authenticated_domains.is_empty()
     }
 
-    fn start_calls(&mut self) {
+    fn start_router_calls(&mut self) {
         if self.submitting.is_none() {
-            self.submitting = self.receiver.submit(&self.env, &self.negotiated);
+            self.submitting = self.receiver.submit(&self.context, &self.negotiated);
             if self.submitting.is_none() {
-                self.answer_request();
+                self.answer_ack_request();
             }
         }
         if self.xml.output.is_empty() && !self.is_managed {
             self.sender.mark_flushed();
         }
-        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.negotiated.awaits_management {
+        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.negotiated.awaits_sm_enabled {
             self.progressed_at = Instant::now();
         }
-        let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_management && self.closes_at.is_none();
+        let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
         if is_ready && self.polling.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
             let (uplink, queue, poll) =
-                (self.env.shared.uplink.clone(), self.negotiated.queue.clone(), self.sender.poll.clone());
+                (self.context.shared.uplink.clone(), self.negotiated.queue.clone(), self.sender.poll.clone());
             self.polling = Some(Box::pin(async move {
-                uplink.call_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
+                uplink.call_peer_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
         }
     }
@@ -247,7 +247,7 @@ impl Session {
                 true => {
                     return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
                 }
-                false if self.negotiated.senders.is_empty() => self.begin_closing(),
+                false if self.negotiated.authenticated_domains.is_empty() => self.begin_closing(),
                 false => {}
             }
             return Ok(());
@@ -258,7 +258,7 @@ impl Session {
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
         }
         if !reply.stanzas.is_empty() {
-            self.used_at = Instant::now();
+            self.last_stanza_at = Instant::now();
         }
         for stanza in self.sender.write(reply, &self.negotiated, self.is_managed, &mut self.xml.output) {
             let error =
@@ -272,41 +272,41 @@ impl Session {
         // Non-stanza elements count only against the byte rate.
         self.rate_limit(usize::from(!matches!(item, Item::Element(_))), 0);
         match item {
-            Item::Stanza(stanza) => self.receiver.receive(&self.env, &self.negotiated, stanza)?,
+            Item::Stanza(stanza) => self.receiver.receive(&self.context, &self.negotiated, stanza)?,
             // Drop the stanza without an error reply, because the sender's address may be the malformed part.
-            Item::Rejected(rejected) if !self.negotiated.senders.is_empty() => {
+            Item::Rejected(rejected) if !self.negotiated.authenticated_domains.is_empty() => {
                 tracing::debug!(peer = self.negotiated.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
                 (self.receiver.read, self.receiver.next_id) = (self.receiver.read + 1, None);
             }
             Item::Element(element) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),
         }
-        self.used_at = Instant::now();
+        self.last_stanza_at = Instant::now();
         self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.will_send);
         Ok(())
     }
 
     fn handle_element(&mut self, element: &Element) -> Result<(), CloseCause> {
-        let is_authenticated = !self.negotiated.senders.is_empty();
+        let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
         match (element.namespace(), element.name()) {
             (MESSAGE_IDS, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
-            (MESSAGE_IDS, "ids") => self.negotiated.has_ids = true,
-            (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_management => {
-                (self.negotiated.awaits_management, self.is_managed) = (false, name == "enabled");
+            (MESSAGE_IDS, "ids") => self.negotiated.has_message_ids = true,
+            (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_sm_enabled => {
+                (self.negotiated.awaits_sm_enabled, self.is_managed) = (false, name == "enabled");
                 self.receiver.begin_counting();
             }
             (dialback::NAMESPACE, _)
-                if self.dialbacks.len() < DIALBACKS_MAX && self.negotiated.senders.len() < SENDERS_MAX =>
+                if self.dialbacks.len() < DIALBACKS_MAX && self.negotiated.authenticated_domains.len() < AUTHENTICATED_DOMAINS_MAX =>
             {
                 let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
-                let request = Request::read(&self.env, element, &chain)?;
+                let request = Request::read(&self.context, element, &chain)?;
                 if request.is_authentication() && !self.negotiated.is_incoming {
                     return Err(StreamCondition::UnsupportedStanzaType.into());
                 }
                 self.dialbacks.push(Box::pin(request.check(
-                    self.env.clone(),
+                    self.context.clone(),
                     id,
-                    self.admitted.as_ref().and_then(AdmittedConnection::share_key),
+                    self.admitted.as_ref().and_then(AdmittedConnection::quota_key),
                 )));
             }
             _ if self.closes_at.is_some() && element.name() != "a" => {}
@@ -331,7 +331,7 @@ impl Session {
     }
 
     /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
-    fn answer_request(&mut self) {
+    fn answer_ack_request(&mut self) {
         if self.ack_requested_at.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
             self.ack_requested_at.take_if(|count| *count <= self.receiver.accepted);
@@ -347,50 +347,50 @@ impl Session {
             return Ok(());
         }
         if !is_valid {
-            return if self.negotiated.senders.is_empty() { Err(CloseCause::Closed) } else { Ok(()) };
+            return if self.negotiated.authenticated_domains.is_empty() { Err(CloseCause::Closed) } else { Ok(()) };
         }
-        if self.negotiated.senders.is_empty() {
+        if self.negotiated.authenticated_domains.is_empty() {
             let queue = queue_address(&request.local, &request.remote)?;
             // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
             self.negotiated.will_send &= queue == self.negotiated.queue;
             (self.negotiated.queue, self.negotiated.authentication) =
-                (queue, if request.is_certified { "certificate" } else { "dialback" }.into());
+                (queue, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
             self.mark_authenticated();
         }
-        self.negotiated.senders.push(request.remote);
+        self.negotiated.authenticated_domains.push(request.remote);
         Ok(())
     }
 
     /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
     fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
         let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rates);
-        let wait = stanza_bucket.take(self.env.config.stanza_rate, stanzas as f64, now);
-        let wait = wait.max(byte_bucket.take(self.env.config.byte_rate, bytes as f64, now));
+        let wait = stanza_bucket.take(self.context.config.stanza_rate, stanzas as f64, now);
+        let wait = wait.max(byte_bucket.take(self.context.config.byte_rate, bytes as f64, now));
         if !wait.is_zero() && !self.negotiated.is_component() {
-            self.env.shared.metrics.record_limit(LimitLabel::Rate);
+            self.context.shared.metrics.record_limit(LimitLabel::Rate);
             self.paused_until = now + wait;
         }
     }
 
     fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
-        self.env = PeerContext::new(&self.env.shared).ok_or(StreamCondition::HostGone)?;
+        self.context = PeerContext::new(&self.context.shared).ok_or(StreamCondition::HostGone)?;
         let is_anonymous = self.is_anonymous();
-        let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.env.config.idle_timeout };
-        let is_denied = !is_anonymous && !self.env.config.domains.is_remote(self.negotiated.queue.domain());
+        let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
+        let is_denied = !is_anonymous && !self.context.config.domains.is_remote(self.negotiated.queue.domain());
         match self.closes_at {
             Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
             Some(_) => {}
             None if now > self.progressed_at + PROGRESS_TIMEOUT => {
                 return Err(StreamCondition::ConnectionTimeout.into());
             }
-            None if !self.negotiated.is_component() && (is_denied || now > self.used_at + idle_timeout) => {
+            None if !self.negotiated.is_component() && (is_denied || now > self.last_stanza_at + idle_timeout) => {
                 self.begin_closing()
             }
             None if self.is_managed && self.sender.unacknowledged() > 0 => {
                 management::write_request(&mut self.xml.output)
             }
-            None if now > self.used_at.max(self.pinged_at) + KEEPALIVE => {
+            None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE => {
                 self.pinged_at = now;
                 self.xml.write(" ");
             }
@@ -425,10 +425,10 @@ impl Session {
                 _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
-            self.env.shared.uplink.call_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
+            self.context.shared.uplink.call_peer_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.env, &self.negotiated)) {
+        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated)) {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");
             };

@@ -73,11 +73,11 @@ fn handshake_error(error: impl std::fmt::Display) -> CloseCause {
 }
 
 /// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
-pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, local: Option<&str>) -> Result<Chain, CloseCause> {
+pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, local: Option<&str>) -> Result<Chain, CloseCause> {
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
-    let (hello, provider) = (started.client_hello(), &env.config.trust.provider);
+    let (hello, provider) = (started.client_hello(), &context.config.trust.provider);
     let identity =
-        env.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).identity.clone();
+        context.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).identity.clone();
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
@@ -95,20 +95,20 @@ pub(super) async fn accept(env: &PeerContext, xml: &mut XmlStream, local: Option
 
 /// Runs the handshake as the TLS client, with the certificate of `local`.
 pub(super) async fn connect(
-    env: &PeerContext,
+    context: &PeerContext,
     xml: &mut XmlStream,
     local: &str,
     remote: &str,
     is_direct: bool,
 ) -> Result<Chain, CloseCause> {
-    let provider = &env.config.trust.provider;
+    let provider = &context.config.trust.provider;
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(DeferredVerifier(provider.clone())))
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
-            env.shared.certificates.for_domain(local).identity.clone(),
+            context.shared.certificates.for_domain(local).identity.clone(),
         )));
     config.resumption = Resumption::disabled();
     config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));

@@ -78,8 +78,8 @@ impl FailedLogins {
         self.per_account.lock().entries.remove(&self.key((address, account)));
     }
 
-    fn key(&self, of: impl Hash) -> u64 {
-        self.hasher.hash_one(of)
+    fn key(&self, value: impl Hash) -> u64 {
+        self.hasher.hash_one(value)
     }
 }
 

@@ -216,10 +216,10 @@ mod tests {
     /// Two connection managers that share a store.
     async fn two_managers() -> (Arc<StallableStore>, ReputationTracker, ReputationTracker) {
         let shared = Arc::new(StallableStore::default());
-        let watch = || ReputationTracker::new(Some(shared.clone()), Metrics::default());
-        let (one, two) = (watch(), watch());
-        for watch in [&one, &two] {
-            watch.exchange(shared.as_ref(), Vec::new()).await;
+        let tracker = || ReputationTracker::new(Some(shared.clone()), Metrics::default());
+        let (one, two) = (tracker(), tracker());
+        for tracker in [&one, &two] {
+            tracker.exchange(shared.as_ref(), Vec::new()).await;
         }
         (shared.clone(), one, two)
     }

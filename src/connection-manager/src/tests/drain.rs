@@ -20,7 +20,7 @@ fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let mut unauthenticated = Client::tcp(world.starttls_address()).await;
         unauthenticated.open(HOSTS[0]).await;
         let address = world.starttls_address();
@@ -46,14 +46,14 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
         let mut router = world.router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         let drain = world.manager.drain(DrainTiming { timeout: MINUTE, delay: Duration::ZERO });
-        let elsewhere = async {
+        let resume_elsewhere = async {
             juliet.expect("</stream:stream>").await;
             juliet.send("</stream:stream>").await;
             assert!(matches!(router.next().await, ToRouter::Detached { session: id, .. } if id == session(7)));
             let error = StreamCondition::Conflict.into();
             router.send(ToManager::Close { session: session(7), epoch: Epoch(1), error }).await;
         };
-        tokio::join!(drain, elsewhere);
+        tokio::join!(drain, resume_elsewhere);
         assert!(router.received_only_pings(), "the session must not be reported as ended");
     });
 }

@@ -142,7 +142,7 @@ fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
         before.try_send(format!("<message><body>{}", "a".repeat(10_000)).as_bytes()).await;
         assert!(before.read_to_end().await.contains("<policy-violation "));
 
-        let mut after = world.juliet(&mut router).await;
+        let mut after = world.connect_juliet(&mut router).await;
         after.send(&format!("<message><body>{}</body></message>", "a".repeat(200_000))).await;
         assert_eq!(router.expect_stanza(7).await.1.content.len(), 200_000 + "<body></body>".len());
         after.try_send(format!("<message><body>{}", "a".repeat(256 * 1024)).as_bytes()).await;
@@ -240,18 +240,18 @@ fn t10_trickled_bytes_do_not_extend_the_authentication_timeout() {
     run(async {
         let world = World::start_with_limits(|limits| limits.authentication_timeout = Duration::from_millis(300));
         let mut silent = Client::tcp(world.starttls_address()).await;
-        let mut dripping = Client::tcp(world.starttls_address()).await;
-        dripping.open(HOSTS[0]).await;
-        let drip = async {
+        let mut trickling = Client::tcp(world.starttls_address()).await;
+        trickling.open(HOSTS[0]).await;
+        let trickle = async {
             for _ in 0..10_000 {
-                dripping.try_send(b" ").await;
+                trickling.try_send(b" ").await;
                 tokio::task::yield_now().await;
             }
-            dripping.read_to_end().await
+            trickling.read_to_end().await
         };
-        let (dripped, silence) = tokio::join!(drip, silent.read_to_end());
-        assert!(silence.contains("<connection-timeout "), "{silence}");
-        assert!(dripped.contains("<connection-timeout "), "{dripped}");
+        let (trickling_output, silent_output) = tokio::join!(trickle, silent.read_to_end());
+        assert!(silent_output.contains("<connection-timeout "), "{silent_output}");
+        assert!(trickling_output.contains("<connection-timeout "), "{trickling_output}");
     });
 }
 
@@ -270,8 +270,8 @@ fn t10_connection_churn_does_not_leak_resources() {
         while world.manager.connections() > 0 {
             tokio::task::yield_now().await;
         }
-        let by = crate::metrics::ByTransport { transport: crate::metrics::TransportLabel::Starttls };
-        assert_eq!(world.metrics.connections.get_or_create(&by).get(), 0);
+        let labels = crate::metrics::ByTransport { transport: crate::metrics::TransportLabel::Starttls };
+        assert_eq!(world.metrics.connections.get_or_create(&labels).get(), 0);
     });
 }
 
@@ -294,7 +294,7 @@ fn t21_from_attribute_is_overwritten_with_the_session_jid() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let forged = [
             "<message to='nurse@capulet.example'/>",
             "<message from='romeo@montague.example' to='nurse@capulet.example'/>",
@@ -321,7 +321,7 @@ fn t25_server_only_elements_are_stripped_from_client_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet
             .send(
                 "<message to='nurse@capulet.example'><body>Hie</body>\
@@ -339,7 +339,7 @@ fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
         let (own, others) = (delay("juliet@capulet.example/balcony"), ["capulet.example", "juliet@capulet.example"]);
         let others = others.map(delay).concat();
@@ -354,7 +354,7 @@ fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<message id='m1' to='@@'><body>Hist</body></message><presence id='p'/>").await;
         let (1, Inbound::Rejected(Some(answer))) = router.expect_inbound(7).await else { panic!("no rejected stanza") };
         router.deliver(7, 1, 1, answer).await;
@@ -366,11 +366,11 @@ fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
 }
 
 #[test]
-fn rfc6120_4_9_3_24_a_first_level_element_that_is_no_stanza_ends_the_stream() {
+fn rfc6120_4_9_3_24_unknown_first_level_element_ends_the_stream() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:2'/>").await;
         let output = juliet.read_to_end().await;
         assert!(output.contains("<unsupported-stanza-type "), "{output}");
@@ -379,11 +379,11 @@ fn rfc6120_4_9_3_24_a_first_level_element_that_is_no_stanza_ends_the_stream() {
 
 /// RFC 6120 §4.9.1.1, §4.4: the receiver of a stream error closes the stream without sending an error of its own.
 #[test]
-fn a_stream_error_of_the_client_is_answered_by_closing() {
+fn client_stream_error_is_answered_with_only_the_end_tag() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let error = "<not-well-formed xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>";
         juliet.send(&format!("<stream:error>{error}</stream:error></stream:stream>")).await;
         assert_eq!(juliet.read_to_end().await, "</stream:stream>");
@@ -394,14 +394,14 @@ fn a_stream_error_of_the_client_is_answered_by_closing() {
 #[test]
 fn t61_unread_responses_apply_backpressure_to_the_client() {
     const REQUESTS: usize = 50_000;
-    const OUTGOING: usize = 64 * 1024;
+    const OUTGOING_BYTES_MAX: usize = 64 * 1024;
     run(async {
         let world = World::start_with_limits(|limits| {
-            limits.outgoing_bytes = OUTGOING;
+            limits.outgoing_bytes = OUTGOING_BYTES_MAX;
             limits.stanza_rate = crate::config::Rate { per_second: 1e9, burst: 1e9 };
         });
         let mut router = world.router().await;
-        let juliet = world.juliet(&mut router).await;
+        let juliet = world.connect_juliet(&mut router).await;
         let (mut reader, mut writer) = juliet.split();
         let send = async move {
             let requests = "<r xmlns='urn:xmpp:sm:3'/>".repeat(REQUESTS);
@@ -424,6 +424,6 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
         let (_writer, answers) = tokio::join!(send, receive);
         // The extra `<a/>` is the one that the manager sends before it closes the stream.
         assert_eq!(answers, REQUESTS + 1);
-        assert!(peak <= OUTGOING + 1024, "{peak}");
+        assert!(peak <= OUTGOING_BYTES_MAX + 1024, "{peak}");
     });
 }

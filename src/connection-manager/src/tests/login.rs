@@ -213,7 +213,7 @@ fn close_from_the_router_reaches_the_client_after_queued_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.deliver(7, 1, 1, chat("Wherefore")).await;
         let error = StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
         router.send(ToManager::Close { session: session(7), epoch: vesta_wire::Epoch(1), error }).await;

@@ -15,7 +15,7 @@ fn ack_xml(handled: u32) -> String {
 
 /// Logs Juliet in and enables stream management on her stream.
 async fn client_with_acks(world: &World, router: &mut Router) -> Client {
-    let mut juliet = world.juliet(router).await;
+    let mut juliet = world.connect_juliet(router).await;
     juliet.send(ENABLE).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
     juliet
@@ -27,7 +27,7 @@ fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(&format!("<presence/>{ENABLE}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         juliet.expect(&ack_xml(0)).await;
@@ -80,7 +80,7 @@ fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let failed =
             "<failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
         for command in [ACK_REQUEST, &ack_xml(0), "<resume xmlns='urn:xmpp:sm:3' previd='x' h='0'/>"] {

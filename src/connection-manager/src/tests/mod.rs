@@ -77,7 +77,7 @@ impl World {
     }
 
     /// Logs Juliet in and returns her client, bound as session 7 with the resource `balcony`.
-    async fn juliet(&self, router: &mut Router) -> Client {
+    async fn connect_juliet(&self, router: &mut Router) -> Client {
         self.bound_client(router, 7, "balcony").await
     }
 

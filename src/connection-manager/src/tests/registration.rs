@@ -25,7 +25,7 @@ async fn answer_registration(router: &mut Router) {
 }
 
 #[test]
-fn an_address_registers_its_quota_and_failed_attempts_do_not_count() {
+fn registrations_are_limited_per_address_and_failed_ones_do_not_count() {
     run(async {
         let world = World::start_with(|config| {
             config.registration = true;

@@ -26,7 +26,7 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
 
 /// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
 pub(super) async fn resumable_client(world: &World, router: &mut Router) -> (Client, String, Digest) {
-    let mut juliet = world.juliet(router).await;
+    let mut juliet = world.connect_juliet(router).await;
     juliet.send(ENABLE).await;
     let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
         panic!("expected a Resumable event")
@@ -72,7 +72,7 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.deliver(7, 1, 1, chat("before")).await;
         juliet.expect("before</body></message>").await;
         assert_eq!(router.expect_delivered(7).await, 1);
@@ -93,7 +93,7 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
     run(async {
         let world = World::start_with(|config| config.resumption.location = Some("verona.example:5222".into()));
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='1' max='60'/>").await;
         let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
             panic!("expected a Resumable event")
@@ -109,7 +109,7 @@ fn acks_are_enabled_even_when_resumption_is_disabled() {
     run(async {
         let world = World::start_with(|config| config.resumption.timeout = std::time::Duration::ZERO);
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(ENABLE).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         assert!(router.received_only_pings());

@@ -51,7 +51,7 @@ async fn answer_announcement(router: &Router, outcome: Announced) {
     router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
 }
 
-fn continues(term: u64, accepted: u64) -> Announced {
+fn continues_reply(term: u64, accepted: u64) -> Announced {
     Announced::Continues { term: Term(term), accepted: Sequence(accepted), needs_restore: false }
 }
 
@@ -75,7 +75,7 @@ fn frames_are_written_in_order_and_acked_after_the_write() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             router.deliver(7, 1, sequence, chat(body)).await;
         }
@@ -97,7 +97,7 @@ fn duplicate_frame_is_dropped_and_acked_again() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.deliver(7, 1, 1, chat("once")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
         router.deliver(7, 1, 1, chat("once")).await;
@@ -114,11 +114,11 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.deliver(7, 1, 2, chat("two")).await;
         router.deliver(7, 1, 3, chat("three")).await;
         assert_eq!(expect_announcement(&mut router).await, (0, 0));
-        answer_announcement(&router, continues(1, 0)).await;
+        answer_announcement(&router, continues_reply(1, 0)).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             router.deliver(7, 1, sequence, chat(body)).await;
         }
@@ -135,7 +135,7 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let _juliet = world.juliet(&mut router).await;
+        let _juliet = world.connect_juliet(&mut router).await;
         let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
         let room_message =
             Envelope { logged: 9, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(witch) };
@@ -159,7 +159,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
         // The manager must announce the session to the newer term's leader, which then continues from the announced position.
         loop {
@@ -168,7 +168,7 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
                 break;
             }
         }
-        answer_announcement(&router, continues(4, 0)).await;
+        answer_announcement(&router, continues_reply(4, 0)).await;
         router.deliver(7, 4, 1, chat("of term 4")).await;
         let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
         let stanza = chat("of term 3");
@@ -220,7 +220,7 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
@@ -243,7 +243,7 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let all: String = (1..=STANZAS_MAX + 44).map(|n| format!("<message id='{n}'/>")).collect();
         juliet.send(&all).await;
         for n in 1..=STANZAS_MAX as u64 {
@@ -273,7 +273,7 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         let world = World::start();
         let mut verona = world.router().await;
         let mut padua = connect_second_router(&world, &verona).await;
-        let mut juliet = world.juliet(&mut verona).await;
+        let mut juliet = world.connect_juliet(&mut verona).await;
         for n in 1..=4 {
             juliet.send(&format!("<message id='{n}'/>")).await;
             assert_eq!(verona.expect_stanza(7).await.0, n);
@@ -287,7 +287,7 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         let (received, accepted) = expect_announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
-        answer_announcement(&padua, continues(2, 2)).await;
+        answer_announcement(&padua, continues_reply(2, 2)).await;
         let mut inbound = Vec::new();
         while inbound.len() < 3 {
             match padua.next().await {
@@ -311,7 +311,7 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<message id='1'/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 1);
         drop(router);
@@ -319,7 +319,7 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
         let mut router = world.dialer.accept("verona").await;
         router.welcome(1, &["verona"]).await;
         assert_eq!(expect_announcement(&mut router).await, (0, 0));
-        answer_announcement(&router, continues(1, 0)).await;
+        answer_announcement(&router, continues_reply(1, 0)).await;
         for n in 1..=2 {
             assert_eq!(router.expect_stanza(7).await.0, n);
         }
@@ -327,11 +327,11 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
 }
 
 #[test]
-fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
+fn session_stays_open_and_queues_stanzas_while_its_shard_has_no_leader() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let election = Leader { shard: SHARD, term: Term(2), node: None };
         router.send(ToManager::Leaders(vec![election])).await;
         // Delivery of this message shows that the manager has processed the leader change.
@@ -340,7 +340,7 @@ fn while_there_is_no_leader_the_session_stays_and_its_stanzas_wait() {
         juliet.send("<message id='1'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         assert_eq!(expect_announcement(&mut router).await.1, 0);
-        answer_announcement(&router, continues(2, 0)).await;
+        answer_announcement(&router, continues_reply(2, 0)).await;
         loop {
             match router.next().await {
                 ToRouter::Inbound { sequence: Sequence(1), .. } => break,
@@ -356,7 +356,7 @@ fn announcement_is_retried_after_a_not_leader_reply() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let _juliet = world.juliet(&mut router).await;
+        let _juliet = world.connect_juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let not_yet = Announced::NotLeader(Leader { shard: SHARD, term: Term(2), node: None });
         expect_announcement(&mut router).await;
@@ -365,7 +365,7 @@ fn announcement_is_retried_after_a_not_leader_reply() {
         answer_announcement(&router, not_yet).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
-        answer_announcement(&router, continues(2, 0)).await;
+        answer_announcement(&router, continues_reply(2, 0)).await;
     });
 }
 
@@ -381,7 +381,7 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
             router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
             router.bind(7).await;
             assert_eq!(expect_announcement(&mut router).await, (0, 0));
-            answer_announcement(&router, continues(2, 0)).await;
+            answer_announcement(&router, continues_reply(2, 0)).await;
         };
         tokio::join!(juliet.log_in("balcony"), serve);
         juliet.send("<message id='1'/>").await;
@@ -394,7 +394,7 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         for n in 1..=2 {
             juliet.send(&format!("<message id='{n}'/>")).await;
             assert_eq!(router.expect_stanza(7).await.0, n);
@@ -425,7 +425,7 @@ fn a_session_that_its_shard_does_not_know_ends_with_reset() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
         answer_announcement(&router, Announced::Unknown).await;
@@ -439,13 +439,13 @@ fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
         assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
-        answer_announcement(&router, continues(2, 0)).await;
+        answer_announcement(&router, continues_reply(2, 0)).await;
         assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
         router.accept(7, 1).await;
         router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
@@ -502,7 +502,7 @@ fn client_over_its_stanza_rate_is_throttled_without_an_error() {
     run(async {
         let world = World::start_with_limits(|limits| limits.stanza_rate = Rate { per_second: 200.0, burst: 5.0 });
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(&"<presence/>".repeat(30)).await;
         for n in 1..=30 {
             assert_eq!(router.expect_stanza(7).await.0, n);
@@ -524,7 +524,7 @@ fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
             config.liveness.sweep_every = Duration::from_millis(50);
         });
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         let all = juliet.read_to_end().await;
         assert!(all.starts_with(' '), "{all}");
         assert!(all.contains("<connection-timeout "), "{all}");
@@ -574,13 +574,13 @@ fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {
         let world = World::start();
         let mut router = world.router().await;
-        let mut juliet = world.juliet(&mut router).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, false));
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         let ToRouter::Announce { .. } = router.next().await else { panic!("expected an Announce frame") };
-        answer_announcement(&router, continues(2, 0)).await;
+        answer_announcement(&router, continues_reply(2, 0)).await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, true));
         juliet.send("<active xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Active, false));

@@ -98,7 +98,7 @@ fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
         assert_eq!(leaf_certificate(&connect(&world, HOSTS[0]).await), before);
 
         let other = tempfile::tempdir().expect("a directory");
-        let generated = crate::tls::self_signed::ensure(other.path(), HOSTS[0]).expect("another certificate");
+        let generated = crate::tls::self_signed::ensure_certificate(other.path(), HOSTS[0]).expect("another certificate");
         std::fs::copy(generated.certificate, path("crt")).expect("copied");
         std::fs::copy(generated.key, path("key")).expect("copied");
         world.manager.reload_certificates();
@@ -110,11 +110,11 @@ fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
 fn self_signed_key_has_mode_0600_and_is_generated_once() {
     use std::os::unix::fs::PermissionsExt;
     let data = tempfile::tempdir().expect("a directory");
-    let first = crate::tls::self_signed::ensure(data.path(), "καπουλέτος.example").expect("a certificate");
+    let first = crate::tls::self_signed::ensure_certificate(data.path(), "καπουλέτος.example").expect("a certificate");
     let mode = std::fs::metadata(&first.key).expect("the key").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     let before = std::fs::read(&first.certificate).expect("the certificate");
-    crate::tls::self_signed::ensure(data.path(), "καπουλέτος.example").expect("the same");
+    crate::tls::self_signed::ensure_certificate(data.path(), "καπουλέτος.example").expect("the same");
     assert_eq!(std::fs::read(&first.certificate).expect("the certificate"), before);
 }
 
@@ -122,7 +122,7 @@ fn self_signed_key_has_mode_0600_and_is_generated_once() {
 fn local_ca_is_name_constrained_to_its_host() {
     use x509_parser::prelude::*;
     let data = tempfile::tempdir().expect("a directory");
-    let files = crate::tls::self_signed::ensure(data.path(), "example.com").expect("a certificate");
+    let files = crate::tls::self_signed::ensure_certificate(data.path(), "example.com").expect("a certificate");
     let ca = std::fs::read_to_string(crate::local_ca_file(data.path(), "example.com")).expect("the CA");
     assert!(std::fs::read_to_string(files.certificate).expect("the chain").ends_with(&ca));
     let (_, ca) = parse_x509_pem(ca.as_bytes()).expect("PEM");
@@ -136,7 +136,7 @@ fn local_ca_is_name_constrained_to_its_host() {
 #[test]
 fn startup_error_names_the_invalid_key_file() {
     let data = tempfile::tempdir().expect("a directory");
-    let generated = crate::tls::self_signed::ensure(data.path(), HOSTS[0]).expect("a certificate");
+    let generated = crate::tls::self_signed::ensure_certificate(data.path(), HOSTS[0]).expect("a certificate");
     std::fs::write(&generated.key, "no key").expect("written");
     let config = TlsConfig {
         certificates: vec![generated.clone()],

@@ -6,17 +6,17 @@ use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, header, t
 use super::{Client, HOSTS, Router, World, run};
 
 /// Logs in over TLS with `whitespace` before and after every element.
-async fn log_in(mut client: Client, router: &mut Router, session: u64, gap: &str) {
+async fn log_in(mut client: Client, router: &mut Router, session: u64, whitespace: &str) {
     let steps = async {
         let header = header(HOSTS[0]);
-        let wrapped = PLAIN.replace("AGp1bGll", &format!("{gap}AGp1bGll{gap}"));
+        let wrapped = PLAIN.replace("AGp1bGll", &format!("{whitespace}AGp1bGll{whitespace}"));
         for (element, answer) in [
             (header.as_str(), "</stream:features>"),
             (&wrapped, "<success "),
             (&header, "</stream:features>"),
             (&bind("balcony"), "</jid>"),
         ] {
-            client.send(&format!("{gap}{element}{gap}")).await;
+            client.send(&format!("{whitespace}{element}{whitespace}")).await;
             client.expect(answer).await;
         }
     };
@@ -25,20 +25,20 @@ async fn log_in(mut client: Client, router: &mut Router, session: u64, gap: &str
 
 #[test]
 fn whitespace_is_discarded_around_every_step_of_starttls_and_sasl() {
-    for gap in ["\n", "\r\n", " \t \n\n"] {
+    for whitespace in ["\n", "\r\n", " \t \n\n"] {
         run(async {
             let world = World::start();
             let mut router = world.router().await;
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.send(gap).await;
+            plaintext.send(whitespace).await;
             plaintext.open(HOSTS[0]).await;
-            plaintext.send(&format!("{STARTTLS}{gap}")).await;
+            plaintext.send(&format!("{STARTTLS}{whitespace}")).await;
             plaintext.expect("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await;
             // A line feed in its own TCP segment can arrive after `<proceed/>` was sent.
             let mut tcp = plaintext.into_inner();
-            tcp.write_all(gap.as_bytes()).await.expect("sent");
+            tcp.write_all(whitespace.as_bytes()).await.expect("sent");
             let tls = handshake(tcp, tls_config(&world), HOSTS[0]).await.expect("a handshake");
-            log_in(Client::from_io(tls), &mut router, 7, gap).await;
+            log_in(Client::from_io(tls), &mut router, 7, whitespace).await;
         });
     }
 }

@@ -33,9 +33,9 @@ pub(crate) struct HostTls {
     /// The rustls configuration for client streams, with the host's certificate.
     pub(crate) config: Arc<ServerConfig>,
     /// Like `config`, but also requests a client certificate.
-    pub(crate) mutual: Arc<ServerConfig>,
+    pub(crate) mutual_tls_config: Arc<ServerConfig>,
     /// Like `config`, but with the ALPN protocols of HTTPS.
-    pub(crate) web: Arc<ServerConfig>,
+    pub(crate) https_config: Arc<ServerConfig>,
     /// The chain and key, for streams with other servers.
     pub(crate) identity: Arc<CertifiedKey>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
@@ -65,7 +65,7 @@ impl Entry {
     /// Reads a host's certificate, or makes a self-signed one.
     fn load(provider: &Arc<CryptoProvider>, config: &TlsConfig, host: &str) -> Result<Arc<Self>, TlsError> {
         let configured = config.certificates.iter().find(|configured| configured.host == host).cloned();
-        let (files, in_memory) = match configured.map_or_else(|| self_signed::ensure(&config.directory, host), Ok) {
+        let (files, in_memory) = match configured.map_or_else(|| self_signed::ensure_certificate(&config.directory, host), Ok) {
             Ok(files) => (files, None),
             Err(error @ TlsError::File { .. }) => {
                 tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
@@ -213,7 +213,7 @@ fn parse(
     let chain = parse_chain(&files.certificate, chain)?;
     let key = parse_key(&files.key, key)?;
     let expires_at = vesta_wire::tls::expires_at(&chain[0]);
-    let end_point_binding = inspect(&chain[0], files)?;
+    let end_point_binding = inspect_leaf(&chain[0], files)?;
     let pair_error = |error: rustls::Error| TlsError::Pair {
         certificate: files.certificate.clone(),
         key: files.key.clone(),
@@ -233,10 +233,10 @@ fn parse(
         Ok(config)
     };
     let config = build(Arc::new(NoClientAuth)).map_err(pair_error)?;
-    let mutual = Arc::new(build(Arc::new(DeferredVerifier(provider.clone()))).map_err(pair_error)?);
-    let mut web = config.clone();
-    web.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(HostTls { config: Arc::new(config), mutual, web: Arc::new(web), identity, end_point_binding, expires_at })
+    let mutual_tls_config = Arc::new(build(Arc::new(DeferredVerifier(provider.clone()))).map_err(pair_error)?);
+    let mut https_config = config.clone();
+    https_config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(HostTls { config: Arc::new(config), mutual_tls_config, https_config: Arc::new(https_config), identity, end_point_binding, expires_at })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
@@ -260,7 +260,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// Warns of a certificate that clients will refuse, and computes its channel binding.
-fn inspect(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<Vec<u8>>, TlsError> {
+fn inspect_leaf(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<Vec<u8>>, TlsError> {
     let (_, certificate) = X509Certificate::from_der(leaf)
         .map_err(|error| TlsError::Content { path: files.certificate.clone(), reason: error.to_string() })?;
     let path = files.certificate.display();
@@ -273,7 +273,7 @@ fn inspect(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<
         }
         Some(_) => {}
     }
-    if !names(&certificate).any(|name| covers(&name, &server_name(&files.host))) {
+    if !names(&certificate).any(|name| name_matches_host(&name, &server_name(&files.host))) {
         tracing::warn!(host = files.host, %path, "the certificate does not cover this domain, so clients will reject it; replace it");
     }
     Ok(end_point_digest(&certificate).map(|algorithm| digest::digest(algorithm, leaf).as_ref().to_vec()))
@@ -315,7 +315,7 @@ fn ip_address(bytes: &[u8]) -> Option<String> {
 }
 
 /// RFC 9525 §6.3: a wildcard must be the whole leftmost label, and matches exactly one label.
-fn covers(name: &str, host: &str) -> bool {
+fn name_matches_host(name: &str, host: &str) -> bool {
     match name.strip_prefix("*.") {
         Some(parent) => host.split_once('.').is_some_and(|(_, rest)| rest == parent),
         None => name == host.trim_matches(['[', ']']),
@@ -329,7 +329,7 @@ pub(crate) fn server_name(host: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::covers;
+    use super::name_matches_host;
 
     #[test]
     fn wildcard_matches_exactly_one_label() {
@@ -342,7 +342,7 @@ mod tests {
             ("::1", "[::1]", true),
         ];
         for (name, host, covered) in table {
-            assert_eq!(covers(name, host), covered, "{name} and {host}");
+            assert_eq!(name_matches_host(name, host), covered, "{name} and {host}");
         }
     }
 }

@@ -84,7 +84,7 @@ pub(crate) async fn accept(
     asks_for_certificate: bool,
 ) -> io::Result<(Box<TlsStream<TcpStream>>, ChannelBindings)> {
     let host = certificates.for_server_name(handshake.client_hello().server_name());
-    let config = if asks_for_certificate { &host.mutual } else { &host.config };
+    let config = if asks_for_certificate { &host.mutual_tls_config } else { &host.config };
     let mut stream = Box::new(handshake.into_stream(config.clone()).await?);
     let connection = stream.get_mut().1;
     connection.set_buffer_limit(Some(BUFFER_BYTES));
@@ -101,7 +101,7 @@ pub(crate) async fn accept_web(
     handshake: Box<StartHandshake<TcpStream>>,
 ) -> io::Result<Box<TlsStream<TcpStream>>> {
     let host = certificates.for_server_name(handshake.client_hello().server_name());
-    let mut stream = Box::new(handshake.into_stream(host.web.clone()).await?);
+    let mut stream = Box::new(handshake.into_stream(host.https_config.clone()).await?);
     stream.get_mut().1.set_buffer_limit(Some(BUFFER_BYTES));
     Ok(stream)
 }

@@ -26,7 +26,7 @@ pub fn local_ca_file(data: &Path, host: &str) -> PathBuf {
 ///
 /// # Errors
 /// The directory is not writable, or the host name is not valid in a certificate.
-pub(crate) fn ensure(data: &Path, host: &str) -> Result<HostCertificate, TlsError> {
+pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertificate, TlsError> {
     let files = HostCertificate {
         host: host.to_owned(),
         certificate: data.join(format!("{}.crt.pem", file_name(host))),

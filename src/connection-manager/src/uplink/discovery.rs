@@ -23,7 +23,7 @@ impl Uplink {
                     return;
                 }
                 let info = RouterInfo { node: NodeId(0), name: "".into(), address: name.clone() };
-                match self.link_once(&info).await {
+                match self.connect_and_serve(&info).await {
                     Ok(()) => {
                         backoff.reset();
                         tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");

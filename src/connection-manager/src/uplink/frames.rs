@@ -58,8 +58,8 @@ impl Uplink {
                 self.handle_announce_reply(link, session, epoch, outcome)
             }
             ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
-                let is_taken = self.deliver(link, shard, term, &targets, &stanza, trace);
-                link.record_receipt(receipt, is_taken);
+                let is_accepted = self.deliver(link, shard, term, &targets, &stanza, trace);
+                link.record_receipt(receipt, is_accepted);
             }
             ToManager::Accepted { session, epoch, sequence } => {
                 if let Some(session) = self.sessions.find(session)
@@ -163,7 +163,7 @@ impl Uplink {
             Delivery::Queued => {}
             Delivery::Ignored => {
                 self.metrics.frames_refused.inc();
-                session.pump();
+                session.send_pending();
             }
             Delivery::SessionEnded | Delivery::Refused => {
                 self.metrics.frames_refused.inc();

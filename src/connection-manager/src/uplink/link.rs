@@ -44,7 +44,7 @@ struct Receipts {
 
 /// Why no capacity could be reserved for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NoPermit {
+pub(super) enum ReserveError {
     /// The link's queue is full.
     Full,
     /// The link is closed.
@@ -79,21 +79,21 @@ impl RouterLink {
     }
 
     /// Reserves capacity for one frame without waiting.
-    pub(super) fn try_reserve(&self) -> Result<mpsc::Permit<'_, ToRouter>, NoPermit> {
+    pub(super) fn try_reserve(&self) -> Result<mpsc::Permit<'_, ToRouter>, ReserveError> {
         self.sender.try_reserve().map_err(|error| match error {
-            mpsc::error::TrySendError::Full(()) => NoPermit::Full,
-            mpsc::error::TrySendError::Closed(()) => NoPermit::Lost,
+            mpsc::error::TrySendError::Full(()) => ReserveError::Full,
+            mpsc::error::TrySendError::Closed(()) => ReserveError::Lost,
         })
     }
 
     /// Records the receipt number of a stanza from the router, and whether the manager took responsibility for it or refused it.
-    pub(super) fn record_receipt(&self, receipt: u64, is_taken: bool) {
+    pub(super) fn record_receipt(&self, receipt: u64, is_accepted: bool) {
         if receipt == 0 {
             return;
         }
         let mut receipts = self.receipts.lock();
         receipts.last = receipt;
-        if !is_taken {
+        if !is_accepted {
             receipts.refused.push(receipt);
         }
     }
@@ -122,7 +122,7 @@ impl RouterLink {
     }
 
     /// Queues a session to continue sending when the link has capacity.
-    pub(super) fn stall(&self, session: &Arc<Session>) {
+    pub(super) fn queue_stalled(&self, session: &Arc<Session>) {
         self.stalled.lock().push_back(session.clone());
         self.stall_notify.notify_one();
     }
@@ -140,7 +140,7 @@ impl RouterLink {
             let waiting = self.stalled.lock().len();
             for _ in 0..waiting {
                 let Some(session) = self.stalled.lock().pop_front() else { break };
-                session.pump();
+                session.send_pending();
                 if self.sender.capacity() == 0 {
                     break;
                 }
@@ -227,7 +227,7 @@ mod tests {
                 },
             }
         }
-        assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|places| places.to_vec()));
+        assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|sequences| sequences.to_vec()));
     }
 
     /// P1: if the receipt came first, the router would count a lost stanza as delivered.

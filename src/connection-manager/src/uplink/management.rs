@@ -117,7 +117,7 @@ impl StreamManagement {
     }
 
     /// The resumption timeout in seconds, from the loss of the connection. `None` if the session is not resumable.
-    pub(super) fn resumable_for(&self) -> Option<u32> {
+    pub(super) fn resumption_timeout_s(&self) -> Option<u32> {
         match self.resumption {
             Resumption::Granted(seconds) => Some(seconds),
             Resumption::Never | Resumption::Requested(..) => None,
@@ -217,12 +217,12 @@ impl StreamManagement {
     }
 
     /// Counts a sweep that found a backlog. A client that never acks is not throttled forever: its outbox overflows instead.
-    pub(super) fn sweep(&mut self) {
+    pub(super) fn count_stalled_sweep(&mut self) {
         self.stalled_sweeps += u8::from(self.has_backlog());
     }
 
     /// Schedules the unacked stanzas up to `received` to be restored to a new leader. `None` means that the leader does not need them.
-    pub(super) fn restore(&mut self, received: Option<Sequence>) {
+    pub(super) fn schedule_restore(&mut self, received: Option<Sequence>) {
         self.restore_up_to = received.filter(|_| !self.unacked_queue.is_empty());
     }
 
@@ -274,22 +274,22 @@ mod tests {
         let mut management = new(0, 0);
         assert!(management.should_request_ack(Sequence(1)));
         let large = Arc::new(Envelope { content: vec![b' '; 20_000].into(), ..Envelope::clone(&message(0)) });
-        let asks = [2, 3, 4, 5].map(|sent| {
+        let requests = [2, 3, 4, 5].map(|sent| {
             management.push_unacked(large.clone());
             management.should_request_ack_mid_batch(Sequence(sent))
         });
-        assert_eq!(asks, [false, true, false, true]);
+        assert_eq!(requests, [false, true, false, true]);
     }
 
     #[test]
     fn resumption_is_granted_only_after_the_router_confirms_it() {
         let resumable = Resumable { id: "x".into(), max: 300, location: None };
-        let asked = Resumption::Requested(Sequence(3), Box::new(resumable.clone()));
-        let mut management = StreamManagement::new(Sequence(3), Sequence(0), asked);
+        let requested = Resumption::Requested(Sequence(3), Box::new(resumable.clone()));
+        let mut management = StreamManagement::new(Sequence(3), Sequence(0), requested);
         assert!(!management.should_request_ack(Sequence(20)), "the client has not started counting");
-        assert_eq!((management.take_resumption_grant(Sequence(2)), management.resumable_for()), (None, None));
+        assert_eq!((management.take_resumption_grant(Sequence(2)), management.resumption_timeout_s()), (None, None));
         assert_eq!(management.take_resumption_grant(Sequence(3)), Some(Box::new(resumable)));
-        assert_eq!((management.take_resumption_grant(Sequence(3)), management.resumable_for()), (None, Some(300)));
+        assert_eq!((management.take_resumption_grant(Sequence(3)), management.resumption_timeout_s()), (None, Some(300)));
     }
 
     #[test]
@@ -310,7 +310,7 @@ mod tests {
         (1..=count).for_each(|id| management.push_unacked(message(id)));
         let received = Sequence(100 + count as u64);
         management.handle_ack(3, received).expect("the ack count is valid");
-        management.restore(Some(received));
+        management.schedule_restore(Some(received));
         let (last, newest) = management.next_restore_chunk().expect("a chunk");
         assert_eq!((last, newest.len(), newest.last()), (received, CHUNK_STANZAS, Some(&message(count))));
         management.handle_ack(5, received).expect("the ack count is valid");
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backlog_lasts_until_the_client_acks_or_has_stalled() {
+    fn backlog_throttling_ends_when_the_client_acks_or_stalls() {
         let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
         let large = Envelope { content: vec![b' '; BACKLOG_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
         (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
@@ -330,7 +330,7 @@ mod tests {
             management.has_backlog() && management.should_request_ack(Sequence(4)),
             "a backlog triggers an ack request even for few stanzas"
         );
-        (0..STALLED_SWEEPS).for_each(|_| management.sweep());
+        (0..STALLED_SWEEPS).for_each(|_| management.count_stalled_sweep());
         assert!(!management.has_backlog());
         management.handle_ack(1, Sequence(4)).expect("the ack count is valid");
         assert!(management.has_backlog());

@@ -161,7 +161,7 @@ impl Uplink {
     }
 
     /// Removes a session that expired long ago without any router ending it.
-    pub(crate) fn forget(&self, session: &Arc<Session>) {
+    pub(crate) fn remove_expired(&self, session: &Arc<Session>) {
         self.sessions.remove(session);
     }
 

@@ -36,7 +36,7 @@ pub(super) struct Outgoing {
 
 impl Outgoing {
     /// Whether another stanza may be queued. Below the limit, a stanza of any size is accepted.
-    pub(super) fn has_room(&self, limits: OutgoingLimits) -> bool {
+    pub(super) fn has_capacity(&self, limits: OutgoingLimits) -> bool {
         self.bytes() < limits.bytes && self.stanzas() < limits.stanzas
     }
 
@@ -47,12 +47,12 @@ impl Outgoing {
     }
 
     /// Reserves the position at the end of the queue. Later output stays buffered until [`Outgoing::release_barrier`].
-    pub(super) fn hold(&mut self) {
+    pub(super) fn set_barrier(&mut self) {
         self.barrier.get_or_insert(NonZeroU32::MIN.saturating_add(self.queued.len() as u32));
     }
 
     /// Writes at the reserved position and releases the output after it.
-    pub(super) fn release(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+    pub(super) fn release_barrier(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
         let after_barrier = self.barrier.take().map(|at| self.queued.split_off(at.get() as usize - 1));
         write(&mut self.queued);
         self.queued.extend_from_slice(&after_barrier.unwrap_or_default());
@@ -98,13 +98,13 @@ mod tests {
     fn reserved_queue_position_blocks_later_output_until_filled() {
         let mut outgoing = Outgoing::default();
         outgoing.push(|out| out.push(b'a'));
-        outgoing.hold();
+        outgoing.set_barrier();
         outgoing.push(|out| out.push(b'c'));
         assert_eq!(outgoing.take().as_deref(), Some(&b"a"[..]));
         outgoing.mark_written();
         outgoing.push(|out| out.push(b'd'));
         assert_eq!((outgoing.take(), outgoing.bytes()), (None, 2));
-        outgoing.release(|out| out.push(b'b'));
+        outgoing.release_barrier(|out| out.push(b'b'));
         assert_eq!(outgoing.take().as_deref(), Some(&b"bcd"[..]));
     }
 
@@ -113,13 +113,13 @@ mod tests {
         let limits = OutgoingLimits { bytes: 4, stanzas: 2 };
         let mut outgoing = Outgoing::default();
         outgoing.push(|out| out.extend_from_slice(b"ab"));
-        assert!(outgoing.has_room(limits));
+        assert!(outgoing.has_capacity(limits));
         assert_eq!(outgoing.take().as_deref(), Some(&b"ab"[..]));
         outgoing.push(|out| out.push(b'c'));
-        assert!(!outgoing.has_room(limits), "two stanzas");
+        assert!(!outgoing.has_capacity(limits), "two stanzas");
         outgoing.mark_written();
-        assert!(outgoing.has_room(limits));
+        assert!(outgoing.has_capacity(limits));
         outgoing.push(|out| out.extend_from_slice(b"def"));
-        assert!(!outgoing.has_room(limits), "four bytes");
+        assert!(!outgoing.has_capacity(limits), "four bytes");
     }
 }

@@ -32,14 +32,14 @@ impl Uplink {
     pub(super) fn add_peer(self: &Arc<Self>, info: RouterInfo) {
         if !self.stop.is_cancelled() && self.addresses.lock().insert(info.address.clone()) {
             let uplink = self.clone();
-            self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(uplink.keep_linked(info)));
+            self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(uplink.maintain_link(info)));
         }
     }
 
-    async fn keep_linked(self: Arc<Self>, info: RouterInfo) {
+    async fn maintain_link(self: Arc<Self>, info: RouterInfo) {
         let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
         while let Some(info) = self.next_router_to_dial(&info.address).await {
-            match self.link_once(&info).await {
+            match self.connect_and_serve(&info).await {
                 Ok(()) => {
                     backoff.reset();
                     tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
@@ -53,7 +53,7 @@ impl Uplink {
     }
 
     /// Dials a router and serves the link until it is lost.
-    pub(super) async fn link_once(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
+    pub(super) async fn connect_and_serve(self: &Arc<Self>, info: &RouterInfo) -> Result<(), LinkError> {
         let span = info_span!("link to a router", server.address = %info.address, xmpp.sessions = Empty);
         let (guard, mut channel) = self.establish_link(info).instrument(span).await?;
         self.serve(&guard.link, &mut channel).await;

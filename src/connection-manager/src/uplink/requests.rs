@@ -131,7 +131,7 @@ impl Uplink {
         };
         let (session, digest) =
             resumption::parse(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
-        let ask = |request| ToRouter::Resume {
+        let frame = |request| ToRouter::Resume {
             request,
             account: account.clone(),
             session,
@@ -141,7 +141,7 @@ impl Uplink {
             login: details.login.clone(),
             generation: details.generation,
         };
-        match self.request(&account, ask).await {
+        match self.request(&account, frame).await {
             Some(Reply { bound: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {
                 handle.session().set_stream(stream);
                 let counters = Counters::new(resumed.received_before.0, resumed.sent_before.0);
@@ -156,8 +156,8 @@ impl Uplink {
     /// request names, or else the virtual host.
     pub(crate) async fn register(&self, account: BareJid, stanza: Envelope) -> Option<Envelope> {
         let stanza = Arc::new(stanza);
-        let ask = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
-        let reply = self.request(&account, ask).await;
+        let frame = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
+        let reply = self.request(&account, frame).await;
         match reply.map(|reply| reply.frame) {
             Some(ToManager::Registered { stanza, .. }) => Some(Arc::unwrap_or_clone(stanza)),
             _ => stanza.error(&unavailable()),
@@ -190,7 +190,7 @@ impl Uplink {
 
     /// Sends a request to the router that holds the outgoing queue for a server or component. The argument of `call` says whether an
     /// earlier attempt may have arrived. Returns `None` on timeout.
-    pub(crate) async fn call_queue(
+    pub(crate) async fn call_peer_queue(
         &self,
         queue: &BareJid,
         timeout: Duration,

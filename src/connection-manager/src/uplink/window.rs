@@ -31,7 +31,7 @@ pub(super) struct Window {
     /// How many events were sent to the current leader.
     sent: u16,
     /// How many events were sent to any leader.
-    released: u16,
+    sent_to_any_leader: u16,
     bytes: u32,
 }
 
@@ -48,12 +48,12 @@ impl Window {
     }
 
     /// Whether another stanza may be read.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.events.len() < STANZAS_MAX && (self.bytes as usize) < BYTES_MAX
     }
 
     /// Whether another stanza may be read while the session waits for an ack.
-    pub(super) fn has_room_to_read_ahead(&self) -> bool {
+    pub(super) fn has_read_ahead_capacity(&self) -> bool {
         self.events.len() < READ_AHEAD_STANZAS && (self.bytes as usize) < READ_AHEAD_BYTES
     }
 
@@ -68,8 +68,8 @@ impl Window {
     }
 
     /// The last event that was sent to any leader.
-    pub(super) fn last_released(&self) -> Sequence {
-        Sequence(self.accepted.0 + u64::from(self.released))
+    pub(super) fn last_sent(&self) -> Sequence {
+        Sequence(self.accepted.0 + u64::from(self.sent_to_any_leader))
     }
 
     /// The number of unaccepted events.
@@ -81,7 +81,7 @@ impl Window {
     pub(super) fn next_unsent(&mut self) -> Option<(Sequence, Inbound)> {
         let event = self.events.get(usize::from(self.sent))?.clone();
         self.sent += 1;
-        self.released = self.released.max(self.sent);
+        self.sent_to_any_leader = self.sent_to_any_leader.max(self.sent);
         Some((Sequence(self.accepted.0 + u64::from(self.sent)), event))
     }
 
@@ -92,17 +92,17 @@ impl Window {
 
     /// Whether the next event was sent to an earlier leader. The new leader waits for such events, so they are never throttled.
     pub(super) fn has_retransmission(&self) -> bool {
-        self.sent < self.released
+        self.sent < self.sent_to_any_leader
     }
 
     /// Whether there is an unsent event that the limits on in-flight events allow to be sent.
-    pub(super) fn may_release(&self) -> bool {
+    pub(super) fn may_send_next(&self) -> bool {
         let sent = usize::from(self.sent);
         let Some(next) = self.events.get(sent) else { return false };
         let in_flight = || self.events.iter().take(sent);
         sent < STANZAS_MAX
             && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(size_bytes).sum::<u32>() as usize) < BYTES_MAX)
-            && (!is_request(next) || in_flight().filter(|event| is_request(event)).count() < REQUESTS_MAX)
+            && (!may_have_large_response(next) || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_MAX)
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::accept`] is about to remove.
@@ -119,7 +119,7 @@ impl Window {
 
     /// Ends the trace of the message that `error` answers, as failed.
     pub(super) fn fail_trace(&mut self, error: &Envelope) {
-        let answered = self.events.iter_mut().take(self.released.into()).find_map(|event| match event {
+        let answered = self.events.iter_mut().take(self.sent_to_any_leader.into()).find_map(|event| match event {
             Inbound::Stanza(stanza, trace) if trace.is_some() && stanza.id == error.id => Some((stanza, trace)),
             _ => None,
         });
@@ -137,7 +137,7 @@ impl Window {
         }
         self.accepted.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
-        (self.sent, self.released) = (self.sent.saturating_sub(done), self.released.saturating_sub(done));
+        (self.sent, self.sent_to_any_leader) = (self.sent.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
             self.events = VecDeque::new();
         }
@@ -169,7 +169,7 @@ fn size_bytes(event: &Inbound) -> u32 {
 }
 
 /// Whether the server itself answers the event, possibly with a response far larger than the request.
-fn is_request(event: &Inbound) -> bool {
+fn may_have_large_response(event: &Inbound) -> bool {
     let Inbound::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
     match stanza.kind {
@@ -209,8 +209,8 @@ mod tests {
         assert_eq!(drain_unsent(&mut window), [3, 4, 5]);
     }
 
-    fn drain_releasable(window: &mut Window) -> usize {
-        std::iter::from_fn(|| window.may_release().then(|| window.next_unsent())).count()
+    fn drain_sendable(window: &mut Window) -> usize {
+        std::iter::from_fn(|| window.may_send_next().then(|| window.next_unsent())).count()
     }
 
     #[test]
@@ -220,17 +220,17 @@ mod tests {
             window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
             window.push(stanza());
         }
-        assert_eq!(drain_releasable(&mut window), 2 * REQUESTS_MAX);
-        assert_eq!(window.last_released(), Sequence(2 * REQUESTS_MAX as u64));
+        assert_eq!(drain_sendable(&mut window), 2 * REQUESTS_MAX);
+        assert_eq!(window.last_sent(), Sequence(2 * REQUESTS_MAX as u64));
         window.accept(Sequence(1));
-        assert_eq!(drain_releasable(&mut window), 2);
+        assert_eq!(drain_sendable(&mut window), 2);
     }
 
     #[test]
-    fn events_that_were_read_ahead_are_released_within_the_limits() {
+    fn read_ahead_events_are_sent_within_the_in_flight_limits() {
         let mut window = Window::default();
         (0..2 * STANZAS_MAX).for_each(|_| window.push(stanza()));
-        assert_eq!(drain_releasable(&mut window), STANZAS_MAX);
+        assert_eq!(drain_sendable(&mut window), STANZAS_MAX);
 
         let large = Envelope {
             content: vec![b' '; BYTES_MAX / 4].into(),
@@ -238,7 +238,7 @@ mod tests {
         };
         let mut window = Window::default();
         (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()), Trace::NONE)));
-        assert_eq!(drain_releasable(&mut window), 4);
+        assert_eq!(drain_sendable(&mut window), 4);
     }
 
     #[test]
@@ -256,9 +256,9 @@ mod tests {
     fn window_is_full_at_its_limit_and_frees_its_memory_when_empty() {
         let mut window = Window::default();
         (0..STANZAS_MAX).for_each(|_| window.push(stanza()));
-        assert!(!window.has_room());
+        assert!(!window.has_capacity());
         window.accept(Sequence(1));
-        assert!(window.has_room());
+        assert!(window.has_capacity());
         window.push(Inbound::Ended(EndReason::Closed));
         window.clear();
         assert_eq!((window.len(), window.bytes, window.events.capacity()), (0, 0, 0));

@@ -152,7 +152,7 @@ impl Web {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
                 shared
-                    .handshake(shared.admission.share_key(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
+                    .handshake(shared.admission.quota_key(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
                     .await
                     .ok()?
             }

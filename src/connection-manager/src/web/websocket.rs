@@ -35,7 +35,7 @@ pub(super) fn upgrade(
     }
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
     let shared = web.shared.clone();
-    let admitted = connection.admitted.lock().take().map(|admitted| admitted.upgraded_to(TransportLabel::WebSocket));
+    let admitted = connection.admitted.lock().take().map(|admitted| admitted.with_transport(TransportLabel::WebSocket));
     let admitted = admitted.or_else(|| shared.admission.admit(client, TransportLabel::WebSocket, Instant::now()));
     let admitted = admitted.ok_or_else(|| HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many connections."))?;
     let upgraded = hyper::upgrade::on(request);

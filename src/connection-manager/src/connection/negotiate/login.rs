@@ -33,12 +33,12 @@ pub(super) struct Login {
 
 impl Negotiation {
     /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate authenticates.
-    pub(super) fn set_channel(&mut self, certified: Vec<BareJid>) {
+    pub(super) fn set_tls_properties(&mut self, certificate_accounts: Vec<BareJid>) {
         let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), Channel::default());
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()).map(|group| group.name());
         channel.is_tls13 = tls.is_some_and(|tls| tls.protocol_version() == Some(ProtocolVersion::TLSv1_3));
         channel.is_post_quantum = matches!(group, Some(NamedGroup::X25519MLKEM768 | NamedGroup::secp256r1MLKEM768));
-        channel.certified = certified;
+        channel.certified = certificate_accounts;
         self.machine.set_channel(channel);
     }
 
@@ -87,8 +87,8 @@ impl Negotiation {
         let verdict = match self.admit_login(Step::Authenticate).await {
             Ok(()) => {
                 // The older `Ask` frame cannot add missing verifiers after a PLAIN login, so use it only if no account lacks any.
-                let only_verifies = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
-                let verdict = self.shared.uplink.verify(attempt, only_verifies, self.login.trace);
+                let is_internal = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
+                let verdict = self.shared.uplink.verify(attempt, is_internal, self.login.trace);
                 self.shared.login_queue.run(Step::Authenticate, verdict).await
             }
             Err(overloaded) => Err(overloaded),
@@ -222,7 +222,7 @@ impl Negotiation {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",
             (Err(_), Some(condition)) => condition.name(),
-            (Err(Aborted::Lost | Aborted::OutputReady), None) => "abandoned",
+            (Err(Aborted::Lost | Aborted::FinalOutputBuffered), None) => "abandoned",
             (Err(Aborted::Failed(error)), None) => error.condition.name(),
         };
         if trace.is_some() {

@@ -84,7 +84,7 @@ enum Aborted {
     /// The socket closed or TLS failed, so no error can be sent.
     Lost,
     /// The output buffer already holds the final bytes to send.
-    OutputReady,
+    FinalOutputBuffered,
     /// The I/O code detected an error. The negotiation state machine decides how to report it.
     Failed(StreamError),
 }
@@ -143,7 +143,7 @@ impl Negotiation {
         match outcome {
             Ok(()) => return self.establish(),
             Err(Aborted::Lost) => return None,
-            Err(Aborted::OutputReady) => {}
+            Err(Aborted::FinalOutputBuffered) => {}
             Err(Aborted::Failed(error)) => self.fail(error),
         }
         if let Some(transport) = self.transport {
@@ -157,7 +157,7 @@ impl Negotiation {
             Encryption::Starttls => None,
             Encryption::Direct => Some(self.direct_tls().await?),
             Encryption::External => {
-                self.set_channel(Vec::new());
+                self.set_tls_properties(Vec::new());
                 Some(ChannelBindings::default())
             }
         };
@@ -292,11 +292,11 @@ impl Negotiation {
                     }
                     Action::Fail(error) => {
                         close::write_error(&mut self.output, &error);
-                        return Err(Aborted::OutputReady);
+                        return Err(Aborted::FinalOutputBuffered);
                     }
                     Action::Close => {
                         self.output.extend_from_slice(END_TAG);
-                        return Err(Aborted::OutputReady);
+                        return Err(Aborted::FinalOutputBuffered);
                     }
                 }
             }
@@ -316,7 +316,7 @@ impl Negotiation {
     async fn start_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         let shared = self.shared.clone();
         let bindings = match self.admit_login(Step::Handshake).await {
-            Ok(()) => shared.handshake(self.admitted.share_key(), async { Box::pin(self.proceed()).await }).await,
+            Ok(()) => shared.handshake(self.admitted.quota_key(), async { Box::pin(self.proceed_with_tls()).await }).await,
             Err(overloaded) => Err(overloaded),
         };
         let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&overload_error())))?;
@@ -326,7 +326,7 @@ impl Negotiation {
 
     /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated. The check comes
     /// before `<proceed/>` is sent, because the client's handshake may follow that.
-    async fn proceed(&mut self) -> Result<ChannelBindings, Aborted> {
+    async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         let limit = self.shared.limits.stanza_bytes_before_auth;
         self.consumed += whitespace::count_leading(&self.input[self.consumed..]);
         let is_clean = match &self.transport {
@@ -351,7 +351,7 @@ impl Negotiation {
     fn refuse_tls(&mut self, error: &StreamError) -> Aborted {
         self.output.clear();
         close::write_error(&mut self.output, error);
-        Aborted::OutputReady
+        Aborted::FinalOutputBuffered
     }
 
     /// Enters login admission once per connection, before the first expensive step.
@@ -368,8 +368,8 @@ impl Negotiation {
         self.admit_login(Step::Handshake).await.map_err(|Overloaded| Aborted::Lost)?;
         let hello = Box::pin(self.read_client_hello()).await?;
         let shared = self.shared.clone();
-        let (share_key, accepted) = (self.admitted.share_key(), async { Box::pin(self.accept(hello)).await });
-        shared.handshake(share_key, accepted).await.unwrap_or(Err(Aborted::Lost))
+        let (quota_key, accepted) = (self.admitted.quota_key(), async { Box::pin(self.accept(hello)).await });
+        shared.handshake(quota_key, accepted).await.unwrap_or(Err(Aborted::Lost))
     }
 
     async fn read_client_hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Aborted> {
@@ -398,9 +398,9 @@ impl Negotiation {
         let (stream, bindings) = accepted?;
         self.shared.metrics.record_handshake(ResultLabel::Success);
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let certified = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();
+        let certificate_accounts = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();
         self.transport = Some(Transport::Tls(stream));
-        self.set_channel(certified);
+        self.set_tls_properties(certificate_accounts);
         Ok(bindings)
     }
 
@@ -423,7 +423,7 @@ impl Negotiation {
         self.flush().await?;
         // The state machine has checked that any `to` names the stream's host.
         let host = self.machine.host().cloned().ok_or(Aborted::Lost)?;
-        let account = named_account(&host, &stanza).unwrap_or(host);
+        let account = requested_account(&host, &stanza).unwrap_or(host);
         self.admit_login(Step::Authenticate).await.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
@@ -474,7 +474,7 @@ async fn with_handshake_timeout<T>(shared: &Shared, part: impl Future<Output = i
 }
 
 /// The account that a registration request names. The request goes to that account's shard.
-fn named_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
+fn requested_account(host: &BareJid, stanza: &Envelope) -> Option<BareJid> {
     let payload = stanza.payload_element().ok()??;
     let username = Register::parse(&payload).ok()?.username.filter(|username| !username.is_empty())?;
     Jid::from_parts(Some(&username), host.domain(), None).ok()?.as_bare()

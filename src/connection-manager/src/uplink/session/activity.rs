@@ -18,7 +18,7 @@ impl Session {
             }
             (ClientState::Inactive, unchanged) => unchanged,
         };
-        state.pump(self);
+        state.send_pending(self);
     }
 }
 

@@ -14,7 +14,7 @@ impl State {
     pub(super) fn may_send_event(&self) -> bool {
         // After `Detached` the router expects nothing new. The client retransmits the rest when it resumes.
         let is_detach_reported = self.phase == (Phase::Detached { is_reported: true });
-        self.window.has_retransmission() || (self.window.may_release() && !self.is_throttled() && !is_detach_reported)
+        self.window.has_retransmission() || (self.window.may_send_next() && !self.is_throttled() && !is_detach_reported)
     }
 
     /// Whether to send `Detached` to the router now. It is sent after the client's remaining events, unless those are throttled:
@@ -24,9 +24,9 @@ impl State {
     }
 
     /// Whether the window has room for another stanza from the socket.
-    pub(super) fn has_room_to_read(&self) -> bool {
+    pub(super) fn has_read_capacity(&self) -> bool {
         let waits_for_ack = || self.management.as_ref().is_some_and(|management| management.has_backlog());
-        self.window.has_room() || (waits_for_ack() && self.window.has_room_to_read_ahead())
+        self.window.has_capacity() || (waits_for_ack() && self.window.has_read_ahead_capacity())
     }
 
     fn is_throttled(&self) -> bool {

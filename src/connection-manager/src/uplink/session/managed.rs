@@ -30,7 +30,7 @@ impl ResumptionConfig {
 }
 
 /// Seconds that a detached session is kept beyond its resumption timeout if no router ends it.
-const FORGET_AFTER_S: u32 = 600;
+const EXPIRY_GRACE_SECONDS: u32 = 600;
 
 /// Methods called by the connection's task.
 impl Session {
@@ -59,7 +59,7 @@ impl Session {
             (Command::Answer { handled }, Some(management)) => {
                 management.handle_ack(*handled, state.received)?;
                 state.delivered = management.acknowledged();
-                state.pump(self);
+                state.send_pending(self);
             }
             (Command::Enable { .. }, Some(_)) | (Command::Resume { .. }, _) | (_, None) => {
                 let condition = Condition::UnexpectedRequest;
@@ -109,8 +109,8 @@ impl Session {
     pub(crate) fn sweep_acks(self: &Arc<Self>) {
         let mut state = self.state.lock();
         if let Some(management) = state.management.as_mut().filter(|management| management.has_backlog()) {
-            management.sweep();
-            state.pump(self);
+            management.count_stalled_sweep();
+            state.send_pending(self);
         }
         let received = state.received;
         if state.is_writable()
@@ -129,9 +129,9 @@ impl Session {
     /// Whether a detached session is long past its resumption timeout.
     pub(crate) fn is_long_expired(&self, now_s: u32) -> bool {
         let state = self.state.lock();
-        let seconds = state.management.as_ref().and_then(|management| management.resumable_for()).unwrap_or(0);
+        let seconds = state.management.as_ref().and_then(|management| management.resumption_timeout_s()).unwrap_or(0);
         matches!(state.phase, Phase::Detached { .. })
-            && self.idle_seconds(now_s) > seconds.saturating_add(FORGET_AFTER_S)
+            && self.idle_seconds(now_s) > seconds.saturating_add(EXPIRY_GRACE_SECONDS)
     }
 }
 
@@ -141,11 +141,11 @@ impl State {
     fn enable(
         &mut self,
         session: &Arc<Session>,
-        resumable_for: Option<u32>,
+        timeout_s: Option<u32>,
         config: &ResumptionConfig,
     ) -> Option<Resumable> {
         let sequence = self.window.last();
-        let Some(max) = resumable_for else {
+        let Some(max) = timeout_s else {
             self.management = Some(Box::new(StreamManagement::new(sequence, self.received, Resumption::Never)));
             return None;
         };
@@ -155,9 +155,9 @@ impl State {
         let sequence = Sequence(sequence.0 + 1);
         let resumption = Resumption::Requested(sequence, Box::new(resumable.clone()));
         self.management = Some(Box::new(StreamManagement::new(sequence, self.received, resumption)));
-        self.outgoing.hold();
+        self.outgoing.set_barrier();
         self.window.push(Inbound::Resumable(attach::Resumable { digest, seconds: max, sent_before: self.received }));
-        self.pump(session);
+        self.send_pending(session);
         Some(resumable)
     }
 
@@ -175,7 +175,7 @@ impl State {
         }
         if let Some(resumable) = granted {
             let is_inline = management.is_inline;
-            self.outgoing.release(|out| {
+            self.outgoing.release_barrier(|out| {
                 if !is_inline {
                     management::write_enabled(out, Some(&resumable))
                 }
@@ -192,7 +192,7 @@ impl State {
     pub(super) fn is_resumable_after(&self, reason: EndReason) -> bool {
         let management = self.management.as_ref();
         matches!(reason, EndReason::Lost | EndReason::Draining)
-            && management.is_some_and(|management| management.resumable_for().is_some())
+            && management.is_some_and(|management| management.resumption_timeout_s().is_some())
     }
 
     /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.

@@ -25,12 +25,12 @@ use vesta_xmpp::management::{self, Counters};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
-use super::link::{NoPermit, RouterLink};
+use super::link::{ReserveError, RouterLink};
 use super::management::{Resumption, StreamManagement};
 use super::outgoing::{Batch, Outgoing, OutgoingLimits};
 use super::window::Window;
 pub(crate) use managed::ResumptionConfig;
-use received::Received;
+use received::ReceivedTracker;
 
 /// A bound session, shared by its connection's task and the link tasks.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ struct State {
     outgoing: Outgoing,
     /// The last frame received from a router.
     received: Sequence,
-    received_messages: Received,
+    received_messages: ReceivedTracker,
     /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
     delivered: Sequence,
     /// The last frame reported to the router as delivered.
@@ -201,7 +201,7 @@ impl Session {
             attachment: Attachment::Attached(link.clone()),
             window: Window::from(accepted),
             received: delivered,
-            received_messages: Received::new(received_messages, high_water_marks),
+            received_messages: ReceivedTracker::new(received_messages, high_water_marks),
             delivered,
             reported_delivered: delivered,
             management: Some(Box::new(StreamManagement::with_counters(counters, Resumption::Granted(seconds)))),
@@ -250,7 +250,7 @@ impl Session {
             return if is_attached { Delivery::Gap } else { Delivery::Refused };
         }
         let is_written = state.is_writable();
-        let overflows = is_written && !state.outgoing.has_room(limits);
+        let overflows = is_written && !state.outgoing.has_capacity(limits);
         if overflows {
             // The client may resume the session once it reads again.
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
@@ -293,14 +293,14 @@ impl Session {
         if epoch != self.epoch || !is_attached {
             return false;
         }
-        let was_full = !state.window.has_room();
+        let was_full = !state.window.has_capacity();
         state.window.end_traces(sequence, latency);
         state.accept(sequence);
-        if was_full && state.window.has_room() {
+        if was_full && state.window.has_capacity() {
             state.wake();
         }
         if state.window.has_unsent() {
-            state.pump(self);
+            state.send_pending(self);
         }
         state.phase == Phase::Ended && state.window.len() == 0
     }
@@ -326,7 +326,7 @@ impl Session {
                 state.reported_delivered = Sequence(0);
                 let received = state.received;
                 if let Some(management) = &mut state.management {
-                    management.restore(needs_restore.then_some(received));
+                    management.schedule_restore(needs_restore.then_some(received));
                 }
                 if state.activity == Activity::Inactive {
                     state.activity = Activity::BecameInactive { is_repeated: true };
@@ -335,7 +335,7 @@ impl Session {
                     *is_reported = false;
                 }
                 state.attachment = Attachment::Attached(link.clone());
-                state.pump(self);
+                state.send_pending(self);
                 state.wake();
                 state.phase == Phase::Ended && state.window.len() == 0
             }
@@ -372,13 +372,13 @@ impl Session {
         };
         if force || !state.attachment.link().is_some_and(|current| Arc::ptr_eq(current, &link)) {
             state.attachment = Attachment::ToAnnounce(Box::new((link, term)));
-            state.pump(self);
+            state.send_pending(self);
         }
     }
 
     /// Sends pending frames while the link has capacity.
-    pub(super) fn pump(self: &Arc<Self>) {
-        self.state.lock().pump(self);
+    pub(super) fn send_pending(self: &Arc<Self>) {
+        self.state.lock().send_pending(self);
     }
 }
 
@@ -394,7 +394,7 @@ impl Session {
         let mut state = self.state.lock();
         if state.phase == Phase::Live {
             state.window.push(event);
-            state.pump(self);
+            state.send_pending(self);
         }
     }
 
@@ -404,7 +404,7 @@ impl Session {
         state.waker = None;
         state.outgoing = Outgoing::default();
         if state.phase == Phase::Live {
-            let reason = state.close_cause.as_ref().map_or(reason, |ending| ending.reason);
+            let reason = state.close_cause.as_ref().map_or(reason, |cause| cause.reason);
             if state.is_resumable_after(reason) {
                 state.phase = Phase::Detached { is_reported: false };
             } else {
@@ -412,7 +412,7 @@ impl Session {
                 state.window.push(Inbound::Ended(reason));
                 state.phase = Phase::Ended;
             }
-            state.pump(self);
+            state.send_pending(self);
         }
         state.phase == Phase::Removed
     }
@@ -422,7 +422,7 @@ impl Session {
     /// It drains the output itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
-        state.has_room_to_read() && state.outgoing.bytes() < outgoing_bytes
+        state.has_read_capacity() && state.outgoing.bytes() < outgoing_bytes
     }
 
     /// Registers the task's waker for the session's next event.
@@ -450,7 +450,7 @@ impl Session {
         state.outgoing.mark_written();
         let confirmed = state.management.as_ref().map_or(last, |management| last.min(management.acknowledged()));
         state.delivered = state.delivered.max(confirmed);
-        state.pump(self);
+        state.send_pending(self);
     }
 
     /// The reason and error to end the connection with, if it must end.
@@ -533,7 +533,7 @@ impl State {
     fn accepts_frames(&self) -> bool {
         let is_kept = match (self.phase, &self.close_cause) {
             (Phase::Detached { .. }, _) => true,
-            (Phase::Live, Some(ending)) => self.is_resumable_after(ending.reason),
+            (Phase::Live, Some(cause)) => self.is_resumable_after(cause.reason),
             _ => false,
         };
         is_kept || self.is_writable()
@@ -555,19 +555,19 @@ impl State {
 
     /// Sends pending frames to the router while the link has capacity. If the link is full, it calls the session again once it has
     /// capacity.
-    fn pump(&mut self, session: &Arc<Session>) {
+    fn send_pending(&mut self, session: &Arc<Session>) {
         let Some(link) = self.attachment.link().cloned() else { return };
-        while self.has_frame() {
+        while self.has_pending_frame() {
             match link.try_reserve() {
                 Ok(permit) => permit.send(self.next_frame(session)),
-                Err(NoPermit::Full) => return link.stall(session),
+                Err(ReserveError::Full) => return link.queue_stalled(session),
                 // The link's task also detects the loss, and reattaches all its sessions.
-                Err(NoPermit::Lost) => return self.attachment = Attachment::Detached,
+                Err(ReserveError::Lost) => return self.attachment = Attachment::Detached,
             }
         }
     }
 
-    fn has_frame(&self) -> bool {
+    fn has_pending_frame(&self) -> bool {
         match &self.attachment {
             Attachment::Detached | Attachment::Announced(_) => false,
             Attachment::ToAnnounce(_) => true,
@@ -595,7 +595,7 @@ impl State {
                 received: self.received,
                 delivered: self.delivered,
                 accepted: self.window.accepted(),
-                sent: self.window.last_released(),
+                sent: self.window.last_sent(),
                 received_messages,
                 high_water_marks: marks,
             };

@@ -4,7 +4,7 @@
 //! balancer needs no sticky sessions.
 
 mod body;
-mod reading;
+mod read_body;
 mod session;
 
 use std::net::IpAddr;
@@ -24,7 +24,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
 use self::body::{Body, Condition};
-use self::reading::Refusal;
+use self::read_body::Refusal;
 use self::session::{Reply, Session, WAIT_MAX};
 use super::{HttpError, Request, Web};
 use crate::connection::{Encryption, Transport};
@@ -79,7 +79,7 @@ struct AbandonGuard<'a> {
 impl Drop for AbandonGuard<'_> {
     fn drop(&mut self) {
         let Some(sid) = self.sid.take() else { return };
-        let Some(manager) = other_manager(self.web, &sid) else { return abandon(self.web, &sid, self.rid) };
+        let Some(manager) = remote_manager_of(self.web, &sid) else { return abandon(self.web, &sid, self.rid) };
         let (uplink, notice) =
             (self.web.shared.uplink.clone(), [&[ABANDON_TAG][..], &self.rid.to_be_bytes(), sid.as_bytes()].concat());
         self.web.spawn(async move {
@@ -108,8 +108,8 @@ enum LoginState {
 pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) -> Result<Response, HttpError> {
     let ConnectionClosed(closed) = request.extensions().get().cloned().unwrap_or_default();
     let bytes =
-        timeout(web.shared.limits.authentication_timeout, reading::read(web, client, request.into_body())).await;
-    let response = match bytes.map_err(|_| reading::incomplete())? {
+        timeout(web.shared.limits.authentication_timeout, read_body::read(web, client, request.into_body())).await;
+    let response = match bytes.map_err(|_| read_body::incomplete())? {
         Ok(bytes) => tokio::select! {
             // The first poll submits the request, even if its connection has already closed.
             biased;
@@ -134,7 +134,7 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
     let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
     let mut unanswered = AbandonGuard { web, sid: Some(sid.to_owned()), rid: body.rid };
-    let response = match other_manager(web, sid) {
+    let response = match remote_manager_of(web, sid) {
         None => submit(web, body).await,
         Some(manager) => match web.shared.uplink.relay(manager, bytes).await {
             Ok(response) => (!response.is_empty()).then_some(response),
@@ -147,13 +147,13 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
 }
 
 /// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
-fn other_manager(web: &Web, sid: &str) -> Option<u64> {
+fn remote_manager_of(web: &Web, sid: &str) -> Option<u64> {
     let manager = u64::from_str_radix(sid.get(..MANAGER_DIGITS)?, 16).ok();
     manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER].contains(manager))
 }
 
 async fn login_state(web: &Web, sid: &str) -> LoginState {
-    let answer = match other_manager(web, sid) {
+    let answer = match remote_manager_of(web, sid) {
         None => Ok(answer_login_query(web, sid)),
         Some(manager) => web.shared.uplink.relay(manager, [&[LOGIN_QUERY_TAG], sid.as_bytes()].concat().into()).await,
     };
@@ -213,10 +213,10 @@ async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     shared.serve(Transport::Memory(stream_end), admitted, Encryption::External);
     let (sender, requests) = mpsc::channel(QUEUE_LENGTH);
     web.bosh.0.lock().insert(sid.clone(), Handle { requests: sender, account });
-    let task = web.clone();
+    let task_web = web.clone();
     web.spawn(async move {
         run(session, requests, session_end).await;
-        task.bosh.0.lock().remove(&sid);
+        task_web.bosh.0.lock().remove(&sid);
     });
     response.await.ok()
 }

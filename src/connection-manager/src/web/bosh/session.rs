@@ -69,7 +69,7 @@ pub(super) struct Session {
     wait: Duration,
     next_rid: u64,
     /// The held request, and the deadline for answering it.
-    held: Option<(Request, Instant)>,
+    held_request: Option<(Request, Instant)>,
     /// A request that arrived before its predecessor.
     out_of_order: Option<(Body, Request)>,
     /// The last responses, for retransmission.
@@ -115,7 +115,7 @@ impl Session {
             creation_attributes,
             wait: wait * hold as u32,
             next_rid: body.rid + 1,
-            held: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
+            held_request: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
             out_of_order: None,
             sent: VecDeque::new(),
             acked: body.number("ack").map(|_| 0),
@@ -139,11 +139,11 @@ impl Session {
 
     /// When to call [`Session::expire`].
     pub(super) fn deadline(&self) -> Instant {
-        self.held.as_ref().map_or(self.last_response + self.inactivity, |(_, until)| *until)
+        self.held_request.as_ref().map_or(self.last_response + self.inactivity, |(_, until)| *until)
     }
 
     pub(super) fn expire(&mut self, now: Instant) {
-        match self.held {
+        match self.held_request {
             Some(_) => self.respond(Vec::new(), now),
             None => {
                 self.input.clear();
@@ -176,7 +176,7 @@ impl Session {
     }
 
     fn pending(&mut self, rid: u64) -> Option<&mut Request> {
-        let held = self.held.as_mut().map(|(request, _)| request);
+        let held = self.held_request.as_mut().map(|(request, _)| request);
         held.into_iter()
             .chain(self.out_of_order.as_mut().map(|(_, request)| request))
             .find(|request| request.rid == rid)
@@ -208,7 +208,7 @@ impl Session {
         // §10: the responses to a pause have no payload.
         let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
         self.respond(Vec::new(), now);
-        self.held = Some((request, now + self.wait));
+        self.held_request = Some((request, now + self.wait));
         // The space makes an empty request reset the stream's idle timeout.
         self.input.extend_from_slice(b" ");
         self.input.extend_from_slice(if body.is_restart() { &self.stream_start } else { &body.payload });
@@ -258,7 +258,7 @@ impl Session {
     }
 
     fn flush(&mut self, now: Instant) {
-        let is_connected = self.held.as_ref().is_some_and(|(request, _)| request.is_connected());
+        let is_connected = self.held_request.as_ref().is_some_and(|(request, _)| request.is_connected());
         if is_connected && (self.has_stream_ended || !self.output.is_empty()) {
             self.respond(Vec::new(), now);
         }
@@ -266,7 +266,7 @@ impl Session {
 
     /// Answers the held request, if there is one.
     fn respond(&mut self, mut attributes: Vec<(&'static str, String)>, now: Instant) {
-        let Some((request, _)) = self.held.take() else { return };
+        let Some((request, _)) = self.held_request.take() else { return };
         let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
         attributes.append(&mut self.creation_attributes);
         // §9.1: acknowledge the later requests that have already arrived.
@@ -299,7 +299,7 @@ impl Session {
 
     fn fail(&mut self, condition: Condition) {
         let pending =
-            [self.held.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
+            [self.held_request.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
         pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
         self.is_finished = true;
     }
@@ -411,14 +411,14 @@ mod tests {
 
     #[test]
     fn payload_of_an_abandoned_request_goes_to_the_next_request() {
-        for is_noticed_first in [true, false] {
+        for is_abandoned_first in [true, false] {
             let mut session = session();
             let _relayed = request(&mut session, 2, "");
-            if is_noticed_first {
+            if is_abandoned_first {
                 session.abandon(2, Instant::now());
             }
             session.handle_stream_output(b"<message/>", Instant::now());
-            if !is_noticed_first {
+            if !is_abandoned_first {
                 session.abandon(2, Instant::now());
             }
             assert_eq!(text(&mut request(&mut session, 3, "")).matches("<message").count(), 1);

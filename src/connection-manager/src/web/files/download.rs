@@ -38,7 +38,7 @@ const INLINE_MEDIA_TYPES: &[&str] = &[
 pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) -> Result<Response, HttpError> {
     let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let admission = &web.shared.admission;
-    let permit = admission.budgets.downloads.try_take(admission.share_key(client), 1);
+    let permit = admission.budgets.downloads.try_take(admission.quota_key(client), 1);
     let permit = permit.ok_or_else(|| web.over_quota("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
     let record = file.call(web, file.request("get")).await?.ok_or_else(HttpError::not_found)?;
@@ -55,7 +55,7 @@ pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) 
         let object = files.store.get_opts(&file.path(), options).await.map_err(storage_failure)?;
         let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "out")]);
         Body::from_stream(object.into_stream().inspect_ok(move |bytes| {
-            let _held_until_the_end = &permit;
+            let _permit_guard = &permit;
             counter.inc_by(bytes.len() as u64);
         }))
     };

@@ -22,9 +22,9 @@ const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 
 pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, HttpError> {
     // Run the upload in its own task, so that the upload slot is released even if the client disconnects.
     let (sender, outcome) = oneshot::channel();
-    let task = web.clone();
+    let task_web = web.clone();
     web.spawn(async move {
-        let _ = sender.send(Box::pin(receive(&task, request)).await);
+        let _ = sender.send(Box::pin(receive(&task_web, request)).await);
     });
     outcome.await.map_err(|_| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
     Ok(StatusCode::CREATED.into_response())
@@ -83,15 +83,15 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
 async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), HttpError> {
     let wrong_length = || HttpError::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
     let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "in")]);
-    let mut missing = size;
+    let mut remaining = size;
     loop {
         let frame = timeout(STALL_TIMEOUT, body.frame()).await;
         let frame = frame.map_err(|_| HttpError::new(StatusCode::REQUEST_TIMEOUT, "The upload has stalled."))?;
         let Some(frame) = frame.transpose().map_err(|_| wrong_length())? else {
-            return if missing == 0 { Ok(()) } else { Err(wrong_length()) };
+            return if remaining == 0 { Ok(()) } else { Err(wrong_length()) };
         };
         let Some(bytes) = frame.data_ref() else { continue };
-        missing = missing.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
+        remaining = remaining.checked_sub(bytes.len() as u64).ok_or_else(wrong_length)?;
         counter.inc_by(bytes.len() as u64);
         // `write_all` copies the bytes. Keeping the frame instead could keep a whole receive buffer alive for a few bytes.
         writer.write_all(bytes).await.map_err(storage_failure)?;

@@ -29,14 +29,14 @@ pub(super) fn incomplete() -> HttpError {
 
 pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
     let (limits, admission) = (&web.shared.limits, &web.shared.admission);
-    let (small, large) = (
+    let (pre_login_max, post_login_max) = (
         limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
         limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
     );
     let over_quota =
         |scope| Refusal::Http(web.over_quota(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
-    if length.is_some_and(|length| length > large as u64) {
+    if length.is_some_and(|length| length > post_login_max as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));
     }
     let (mut bytes, mut address_permit, mut account_permit) = (Vec::new(), None, None);
@@ -45,27 +45,27 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
         bytes.extend_from_slice(&data);
         drop(data);
-        if bytes.len() > large {
+        if bytes.len() > post_login_max {
             return Err(Refusal::Terminal(Condition::PolicyViolation));
         }
-        if bytes.len() > small && account_permit.is_none() {
+        if bytes.len() > pre_login_max && account_permit.is_none() {
             // Charge the bytes to the client's address during the login lookup, which may have to ask another manager.
-            let permit = admission.budgets.small_requests.try_take(admission.share_key(client), bytes.len() as u64);
+            let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), bytes.len() as u64);
             let _lookup_permit = permit.ok_or_else(|| over_quota("address"))?;
             let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
-            let party = match login_state(web, &sid).await {
+            let quota_key = match login_state(web, &sid).await {
                 LoginState::Account(account) => account,
                 LoginState::Pending => return Err(Refusal::Terminal(Condition::PolicyViolation)),
                 LoginState::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
                 LoginState::Unknown => vesta_common::client_address::network_of(client).to_string(),
             };
-            let permit = admission.budgets.large_requests.try_take(Some(party), length.unwrap_or(large as u64));
+            let permit = admission.budgets.large_requests.try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
             (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota("account"))?));
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
         if address_permit.is_none() && account_permit.is_none() && !body.is_end_stream() {
-            let amount = length.map_or(small as u64, |length| length.min(small as u64));
-            let permit = admission.budgets.small_requests.try_take(admission.share_key(client), amount);
+            let amount = length.map_or(pre_login_max as u64, |length| length.min(pre_login_max as u64));
+            let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), amount);
             address_permit = Some(permit.ok_or_else(|| over_quota("address"))?);
         }
     }
