@@ -71,7 +71,7 @@ impl AccessLists {
     }
 }
 
-macro_rules! checks {
+macro_rules! impl_check_hooks {
     ($($event:ty),*) => {$(
         #[async_trait]
         impl Hook<$event> for AccessLists {
@@ -82,7 +82,7 @@ macro_rules! checks {
     )*};
 }
 
-checks!(OutboundMessage, InboundMessage, InboundSubscription);
+impl_check_hooks!(OutboundMessage, InboundMessage, InboundSubscription);
 
 #[cfg(test)]
 mod tests {

@@ -15,7 +15,7 @@ use crate::entity::hash_name;
 use crate::xep0012_last_activity;
 
 /// The store key for the hash of the last message of the day that the account received. If it exists, the account has been welcomed.
-const KEY: &str = "announced";
+const LAST_MOTD_KEY: &str = "announced";
 
 /// Key `announcements`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -70,12 +70,12 @@ impl Hook<SessionAvailable> for Announcements {
 
 impl Announcements {
     async fn announce(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
-        let (last_hash, current) = (context.data(KEY).await?, hash_name(&self.0.motd));
+        let (last_hash, current) = (context.data(LAST_MOTD_KEY).await?, hash_name(&self.0.motd));
         if last_hash.as_deref() == Some(current.as_bytes()) {
             return Ok(());
         }
         let is_new = last_hash.is_none() && context.data(xep0012_last_activity::KEY).await?.is_none();
-        context.write(vec![Change::DataPut { key: KEY.into(), value: current.into() }]).await?;
+        context.write(vec![Change::DataPut { key: LAST_MOTD_KEY.into(), value: current.into() }]).await?;
         for text in is_new.then_some(&self.0.welcome).into_iter().chain([&self.0.motd]).filter(|it| !it.is_empty()) {
             let mut message =
                 Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Headline)) };

@@ -66,8 +66,8 @@ pub(crate) fn parse_boolean(text: &str) -> Option<bool> {
 pub(crate) fn take_child(stanza: &mut Envelope, namespace: &str, name: &str) -> Option<Element> {
     let (child, flags, mut is_first) = (stanza.to_element().ok()?.take_child(namespace, name)?, stanza.flags, true);
     stanza
-        .remove_children(|its_namespace, its_name| {
-            (its_namespace, its_name) == (namespace, name) && std::mem::take(&mut is_first)
+        .remove_children(|child_namespace, child_name| {
+            (child_namespace, child_name) == (namespace, name) && std::mem::take(&mut is_first)
         })
         .ok()?;
     stanza.flags = flags;

@@ -12,7 +12,7 @@ const ITEMS_MAX: usize = 2_000;
 /// least one item.
 const BYTES_MAX: u64 = 1000 * 1024;
 /// The estimated size of one item's XML markup.
-const ITEM_BYTES: u64 = 128;
+const ITEM_OVERHEAD_BYTES: u64 = 128;
 
 /// The total size of `texts` after XML escaping.
 pub(crate) fn escaped_size<'a>(texts: impl IntoIterator<Item = &'a str>) -> u64 {
@@ -37,7 +37,7 @@ pub(crate) fn select_page<T>(
             .take(max)
             .take_while(|item| {
                 let (is_first, (id, rest)) = (bytes == 0, describe(item));
-                bytes += ITEM_BYTES + escaped_size([id]) + rest;
+                bytes += ITEM_OVERHEAD_BYTES + escaped_size([id]) + rest;
                 is_first || bytes <= BYTES_MAX
             })
             .count()
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_is_cut_by_the_written_size_of_its_items() {
+    fn page_is_limited_by_serialized_item_size() {
         let length =
             |id: &str, bytes| select_page(&Element::new("", "query"), &[id; 2_000], |id| (id, bytes)).unwrap().0.len();
         assert_eq!(

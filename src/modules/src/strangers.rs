@@ -50,12 +50,12 @@ impl Strangers {
         let is_own_server =
             sender.as_str() == context.host.domain || context.domain_kind(sender.domain()) == Some(DomainKind::Service);
         let is_allowed = self.0.allowed_domains.iter().any(|domain| domain.eq_ignore_ascii_case(sender.domain()));
-        let is_directed =
+        let has_directed_presence =
             || context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == sender.bare_str());
         if is_own_server
             || is_allowed
             || sender.bare_str() == context.account.jid.as_str()
-            || is_directed()
+            || has_directed_presence()
             || context.contacts().await?.contains(sender)
         {
             return Ok(true);
@@ -119,7 +119,7 @@ mod tests {
     use crate::transcript::{assert_receives, online_users, send_chat, world};
 
     #[test]
-    fn stranger_is_refused_until_the_user_has_written() {
+    fn stranger_is_refused_until_the_user_messages_them() {
         let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
         world.befriend("juliet@example.com", "nurse@example.com");
         let ([juliet, romeo, nurse], allowed) =

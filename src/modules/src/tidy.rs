@@ -31,9 +31,9 @@ fn every_xep_source_file_has_a_registered_module() {
     }
     for (_, module) in &modules {
         let Some(spec) = module.specs().first() else { continue };
-        let wanted = format!("xep{:04}_{}", spec.number, module.name());
-        let found = source_files().iter().any(|file| file.strip_suffix(".rs").unwrap_or(file) == wanted);
-        assert!(found, "the module {} has no file {wanted}.rs, nor a folder", module.name());
+        let expected = format!("xep{:04}_{}", spec.number, module.name());
+        let found = source_files().iter().any(|file| file.strip_suffix(".rs").unwrap_or(file) == expected);
+        assert!(found, "the module {} has no file {expected}.rs, nor a folder", module.name());
     }
 }
 
@@ -70,22 +70,22 @@ fn an_unknown_key_is_refused() {
 }
 
 #[test]
-fn the_manual_lists_the_specifications() {
+fn xep_table_in_manual_is_up_to_date() {
     assert_up_to_date("docs/reference/xeps.md", &xep_table(&supported()));
 }
 
 #[test]
-fn doap_xml_lists_the_specifications() {
+fn doap_xml_is_up_to_date() {
     assert_up_to_date("doap.xml", &doap(&supported()));
 }
 
-fn assert_up_to_date(file: &str, wanted: &str) {
+fn assert_up_to_date(file: &str, expected: &str) {
     let path = root().join(file);
     if std::env::var_os("VESTA_UPDATE").is_some() {
-        std::fs::write(&path, wanted).expect("the generated file is writable");
+        std::fs::write(&path, expected).expect("the generated file is writable");
     }
-    let present = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("cannot read {file}: {error}"));
-    assert!(present == wanted, "{file} {OUTDATED_MESSAGE}");
+    let actual = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("cannot read {file}: {error}"));
+    assert!(actual == expected, "{file} {OUTDATED_MESSAGE}");
 }
 
 fn xep_table(specs: &[Spec]) -> String {

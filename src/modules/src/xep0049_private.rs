@@ -183,8 +183,8 @@ async fn load(context: &Context<'_>) -> Result<Private, StanzaError> {
     let Some(bytes) = context.store().data(&context.account.jid, KEY).await? else {
         return Ok(Private::default());
     };
-    let read = Element::parse(&bytes).ok().and_then(|element| Private::parse(&element).ok());
-    read.ok_or_else(|| {
+    let parsed = Element::parse(&bytes).ok().and_then(|element| Private::parse(&element).ok());
+    parsed.ok_or_else(|| {
         tracing::error!(account = %context.account.jid, "stored private XML is corrupt; the client has to store it again");
         Condition::InternalServerError.into()
     })
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_replaces_the_one_of_its_name_and_an_empty_one_removes_it() {
+    fn storing_replaces_the_same_named_element_and_an_empty_element_deletes_it() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
         assert_stores(&hamlet, PREFS);
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_is_returned_once_however_often_it_is_named() {
+    fn element_requested_repeatedly_is_returned_once() {
         let world = world(Config::default());
         let hamlet = world.online("hamlet@example.com/denmark");
         let requested = |count| {

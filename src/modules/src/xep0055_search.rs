@@ -65,10 +65,10 @@ impl Default for Config {
 /// The user search module.
 pub struct UserSearch(pub Config);
 
-type Values = [String; 5];
+type SearchableValues = [String; 5];
 
 /// The searchable values of the accounts that have a vCard.
-struct Directory(HashMap<BareJid, Values>);
+struct Directory(HashMap<BareJid, SearchableValues>);
 
 impl Module for UserSearch {
     fn name(&self) -> &'static str {
@@ -88,13 +88,13 @@ impl Module for UserSearch {
     }
 }
 
-fn searchable_values(card: &Element) -> Values {
+fn searchable_values(card: &Element) -> SearchableValues {
     let text =
         |path: &[&str]| path.iter().try_fold(card, |parent, name| parent.child(ns::VCARD, name)).map(Element::text);
     FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
 }
 
-fn signal_change(context: &Context<'_>, values: &Values) {
+fn signal_change(context: &Context<'_>, values: &SearchableValues) {
     let body =
         Element::new("", "values").with_children(values.iter().map(|value| Element::new("", "value").with_text(value)));
     context.signal(
@@ -172,26 +172,26 @@ impl UserSearch {
             );
             text.unwrap_or_default().trim().trim_matches('*').to_lowercase()
         };
-        let (anywhere, terms) = (term("search"), FIELDS.map(|(name, ..)| term(name)));
-        if anywhere.is_empty() && terms.iter().all(String::is_empty) {
+        let (any_field_term, terms) = (term("search"), FIELDS.map(|(name, ..)| term(name)));
+        if any_field_term.is_empty() && terms.iter().all(String::is_empty) {
             return Err(Refusal::from(Condition::BadRequest).with_text("Fill in at least one field."));
         }
-        let matches = |account: &BareJid, values: &Values| {
+        let matches = |account: &BareJid, values: &SearchableValues| {
             let (name, values) =
                 (account.local().unwrap_or_default(), values.clone().map(|value| value.to_lowercase()));
             // The user name counts as a nickname.
             let in_field =
-                |at: usize| values[at].contains(&terms[at]) || (FIELDS[at].0 == "nick" && name.contains(&terms[at]));
+                |index: usize| values[index].contains(&terms[index]) || (FIELDS[index].0 == "nick" && name.contains(&terms[index]));
             (0..FIELDS.len()).all(in_field)
-                && (name.contains(&anywhere) || values.iter().any(|value| value.contains(&anywhere)))
+                && (name.contains(&any_field_term) || values.iter().any(|value| value.contains(&any_field_term)))
         };
-        let (directory, none) = (load(context).await?, Values::default());
+        let (directory, empty_values) = (load(context).await?, SearchableValues::default());
         let (mut found, mut after) = (Vec::new(), None);
         while found.len() < self.0.results_max {
             let page = context.store().accounts(&context.host.domain, after.as_ref(), 1_000).await?;
             let Some(last) = page.last() else { break };
             after = Some(last.account.clone());
-            let rows = page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&none), row.account));
+            let rows = page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&empty_values), row.account));
             found.extend(
                 rows.filter(|(values, account)| matches(account, values))
                     .map(|(values, account)| (account, values.clone())),
@@ -231,9 +231,9 @@ impl UserSearch {
     }
 }
 
-fn results(found: &[(BareJid, Values)], as_form: bool) -> Element {
+fn results(found: &[(BareJid, SearchableValues)], as_form: bool) -> Element {
     if !as_form {
-        let item = |(account, values): &(BareJid, Values)| {
+        let item = |(account, values): &(BareJid, SearchableValues)| {
             let fields = FIELDS[..4]
                 .iter()
                 .zip(values)
@@ -242,7 +242,7 @@ fn results(found: &[(BareJid, Values)], as_form: bool) -> Element {
         };
         return Element::new(NAMESPACE, "query").with_children(found.iter().map(item));
     }
-    let row = |(account, values): &(BareJid, Values)| {
+    let row = |(account, values): &(BareJid, SearchableValues)| {
         let fields = FIELDS.iter().zip(values).map(|((name, ..), value)| Field::new(name, [value]));
         [Field::new("jid", [account.as_str()])].into_iter().chain(fields).collect()
     };
@@ -267,7 +267,7 @@ impl Service for UserSearch {
     }
 
     async fn account_removed(&self, context: &Context<'_>, _: &str) -> Result<(), AccountError> {
-        signal_change(context, &Values::default());
+        signal_change(context, &SearchableValues::default());
         Ok(())
     }
 }
@@ -287,8 +287,8 @@ mod tests {
                 pattern,
             )
         };
-        let (off, world) = (world(""), world("search.enabled = true"));
-        search(&online_users(&off, ["juliet"])[0], "<nick>j</nick>", "'error'");
+        let (disabled_world, world) = (world(""), world("search.enabled = true"));
+        search(&online_users(&disabled_world, ["juliet"])[0], "<nick>j</nick>", "'error'");
         let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
         let card = |family| format!("<vCard xmlns='vcard-temp'><N><FAMILY>{family}</FAMILY></N></vCard>");
         assert_iq_response(&juliet, "set", "", &card("Capulet"), "result");

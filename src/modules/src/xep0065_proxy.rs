@@ -51,8 +51,8 @@ pub struct Config {
 }
 
 struct Pairing {
-    first: Element,
-    has_second: bool,
+    first_connect: Element,
+    has_second_party: bool,
     is_active: bool,
     expires_ms: u64,
 }
@@ -109,7 +109,7 @@ impl Proxy {
             // The stream's address is a hash that includes the requester's JID, so only the requester can activate the stream.
             (NAMESPACE, Some(stream)) if self.locate(stanza).as_deref() == Some(stream) => {
                 match self.pairings().get_mut(stream) {
-                    Some(Pairing { has_second: true, is_active, .. }) => {
+                    Some(Pairing { has_second_party: true, is_active, .. }) => {
                         *is_active = true;
                         context.count("proxy", "activated", 1);
                         Ok(None)
@@ -176,20 +176,20 @@ impl Service for Proxy {
                 pairings.insert(
                     stream.into(),
                     Pairing {
-                        first: request.clone(),
-                        has_second: false,
+                        first_connect: request.clone(),
+                        has_second_party: false,
                         is_active: false,
                         expires_ms: now + PAIRING_TIMEOUT_MS,
                     },
                 );
                 Ok(None)
             }
-            ("connect", Some(Pairing { has_second: has_second @ false, .. })) => {
-                *has_second = true;
+            ("connect", Some(Pairing { has_second_party: has_second_party @ false, .. })) => {
+                *has_second_party = true;
                 Ok(Some(Element::new(request.namespace(), "second")))
             }
             ("poll", Some(Pairing { is_active: false, .. })) => Ok(None),
-            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first)),
+            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_connect)),
             _ => Err(Condition::NotAllowed.into()),
         }
     }

@@ -56,10 +56,10 @@ pub struct Registration {
 }
 
 /// Handles the requests of authenticated users.
-struct OwnAccount(Config);
+struct OwnAccountHandler(Config);
 
 /// Handles requests before authentication.
-pub(crate) struct NewAccount {
+pub(crate) struct NewAccountHandler {
     pub(crate) instructions: String,
 }
 
@@ -82,17 +82,17 @@ impl Module for Registration {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(ns::REGISTER);
         for scope in [Scope::Server, Scope::OwnAccount] {
-            hooks.iq_get(ns::REGISTER, "query", scope, Arc::new(OwnAccount(self.config.clone())));
-            hooks.iq_set(ns::REGISTER, "query", scope, Arc::new(OwnAccount(self.config.clone())));
+            hooks.iq_get(ns::REGISTER, "query", scope, Arc::new(OwnAccountHandler(self.config.clone())));
+            hooks.iq_set(ns::REGISTER, "query", scope, Arc::new(OwnAccountHandler(self.config.clone())));
         }
         if self.config.enabled && self.config.new_accounts {
-            hooks.registration(Arc::new(NewAccount { instructions: self.config.instructions.clone() }));
+            hooks.registration(Arc::new(NewAccountHandler { instructions: self.config.instructions.clone() }));
         }
     }
 }
 
 #[async_trait]
-impl RegistrationHandler for NewAccount {
+impl RegistrationHandler for NewAccountHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
             let instructions = Some(self.instructions.clone());
@@ -114,7 +114,7 @@ impl RegistrationHandler for NewAccount {
 }
 
 #[async_trait]
-impl IqHandler for OwnAccount {
+impl IqHandler for OwnAccountHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !is_from_own_session(context, request) {
             return Err(Condition::NotAllowed.into());
@@ -202,8 +202,8 @@ mod tests {
     #[test]
     fn account_is_registered_before_authentication() {
         let world = world(true);
-        let asked = format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query(""));
-        let answer = text(&world.register("example.com", "example.com", &asked));
+        let fields_request = format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query(""));
+        let answer = text(&world.register("example.com", "example.com", &fields_request));
         assert!(answer.contains("<username/><password/></query>"), "{answer}");
 
         let bill = set("<username>bill</username><password>Calliope</password>");
@@ -238,7 +238,7 @@ mod tests {
 
     /// §3.1: a registered user gets `<registered/>`.
     #[test]
-    fn a_user_is_told_that_the_account_is_registered() {
+    fn authenticated_query_returns_registered() {
         let world = world(true);
         let juliet = world.online("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query("")));
@@ -261,7 +261,7 @@ mod tests {
 
     /// T51: a user cannot change another account's password, whether or not that account exists.
     #[test]
-    fn somebody_elses_password_can_not_be_changed() {
+    fn another_accounts_password_cannot_be_changed() {
         let world = world(true);
         let juliet = world.online("juliet@example.com/balcony");
         world.account("romeo@example.com");

@@ -79,7 +79,7 @@ mod tests {
 
     use super::*;
 
-    const QUESTION: &str = "<iq type='get' id='version_1' to='example.com'><query xmlns='jabber:iq:version'/></iq>";
+    const VERSION_REQUEST: &str = "<iq type='get' id='version_1' to='example.com'><query xmlns='jabber:iq:version'/></iq>";
 
     /// §3, §5: the result has the name and version, and the operating system only if configured.
     #[test]
@@ -88,7 +88,7 @@ mod tests {
             let config = Config { show_os, ..Config::default() };
             let world = World::new(vec![Arc::new(SoftwareVersion::new(&config))]);
             let romeo = world.online("romeo@example.net/orchard");
-            romeo.sends(QUESTION);
+            romeo.sends(VERSION_REQUEST);
             let os = if show_os { format!("<os>{}</os>", std::env::consts::OS) } else { String::new() };
             romeo.receives(&format!(
                 "<iq type='result' id='version_1' from='example.com'><query xmlns='jabber:iq:version'>\

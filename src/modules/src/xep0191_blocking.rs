@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn subscription_requests_are_dropped_even_if_they_came_before() {
+    fn subscription_requests_are_dropped_even_if_sent_before_the_block() {
         let world = world();
         let [juliet, tybalt] = log_in_both(&world);
         tybalt.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));

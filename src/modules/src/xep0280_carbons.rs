@@ -147,11 +147,11 @@ fn exchange_key(context: &Context<'_>, stanza: &Envelope, direction: Direction) 
 fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
     if !stanza.kind.is_error()
         && is_eligible(stanza, direction)
-        && let Some(name) = exchange_key(context, stanza, direction)
+        && let Some(key) = exchange_key(context, stanza, direction)
     {
         let mut eligible = context.account.take_cached::<RecentEligible>().unwrap_or_default();
         eligible.0.truncate(REMEMBERED_MAX - 1);
-        eligible.0.push_front(name);
+        eligible.0.push_front(key);
         context.account.cache(eligible);
     }
 }
@@ -160,7 +160,7 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
 /// works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered =
-        |name| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&name));
+        |key| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&key));
     // A room's error may echo a `groupchat` message.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
@@ -182,10 +182,10 @@ fn send_copies(
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
-    let wants =
+    let needs_copy =
         |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !has_original(session);
     let sessions = context.sessions();
-    let mut targets = sessions.iter().filter(wants).peekable();
+    let mut targets = sessions.iter().filter(needs_copy).peekable();
     if targets.peek().is_none() {
         return;
     }
@@ -334,7 +334,7 @@ mod tests {
 
     /// A message to one's own account is delivered under RFC 6121. The sending resource gets no copy.
     #[test]
-    fn a_message_to_oneself_is_not_copied_to_the_sender() {
+    fn message_to_own_account_is_not_copied_to_the_sender() {
         let world = world();
         let juliet = log_in_with_carbons(&world, BALCONY);
         let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
@@ -469,8 +469,8 @@ mod tests {
         let forged = "<received xmlns='urn:xmpp:carbons:2'><forwarded xmlns='urn:xmpp:forward:0'>\
                       <message xmlns='jabber:client' type='chat' from='nurse@example.com/x' to='juliet@example.com'>\
                       <body>Marry Paris</body></message></forwarded></received>";
-        let alone = format!("<message xmlns='jabber:client' type='chat'><body>Hi</body>{forged}</message>");
-        let mut stanza = Envelope::read_standalone(alone.as_bytes()).expect("XML");
+        let message_xml = format!("<message xmlns='jabber:client' type='chat'><body>Hi</body>{forged}</message>");
+        let mut stanza = Envelope::read_standalone(message_xml.as_bytes()).expect("XML");
         assert_eq!(stanza.strip_server_asserted(|_| false).ok(), Some(1));
         assert_eq!(stanza.content, "<body>Hi</body>");
 

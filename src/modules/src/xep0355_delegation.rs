@@ -43,8 +43,8 @@ pub(crate) fn advertisement(component: &Component) -> Option<Element> {
 
 /// Leaks each namespace once, because service discovery needs static strings. The configuration bounds their number.
 fn intern(namespace: &str) -> &'static str {
-    static KNOWN: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    static INTERNED_NAMESPACES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut known = INTERNED_NAMESPACES.lock().unwrap_or_else(PoisonError::into_inner);
     let interned = known.get(namespace).copied().unwrap_or_else(|| namespace.to_owned().leak());
     known.insert(interned);
     interned

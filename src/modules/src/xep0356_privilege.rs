@@ -118,8 +118,8 @@ fn forbidden(text: &str) -> StanzaError {
 }
 
 impl Privilege {
-    fn components_with(&self, has: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
-        self.0.iter().filter(|it| has(&it.privileges)).map(|it| it.address.clone()).collect()
+    fn components_with(&self, predicate: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
+        self.0.iter().filter(|it| predicate(&it.privileges)).map(|it| it.address.clone()).collect()
     }
 
     fn sender_privileges(&self, stanza: &Envelope) -> Option<&Privileges> {

@@ -262,9 +262,9 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
     if all.0.is_empty() {
         return Ok(());
     }
-    let own = context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
-    let is_own = |it: &Registration| {
-        own.as_ref().is_some_and(|(resource, device)| {
+    let current_device = context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
+    let is_current_device = |it: &Registration| {
+        current_device.as_ref().is_some_and(|(resource, device)| {
             *resource == it.resource && it.device.as_ref().is_none_or(|id| id == device)
         })
     };
@@ -273,7 +273,7 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
         all.0.retain(|it| it.device.as_deref().is_some_and(|id| id != revoked));
     } else {
         let generation = context.access().await?.map(|access| access.generation);
-        all.0.retain(is_own);
+        all.0.retain(is_current_device);
         all.0.iter_mut().for_each(|it| it.generation = generation);
     }
     save(context, all).await
@@ -311,8 +311,8 @@ impl Push {
         fields.fold(Form::of_type(FormKind::Submit, "urn:xmpp:push:summary"), Form::with)
     }
 
-    fn follow_up(&self, registration: &Registration) -> Arc<FollowUp> {
-        Arc::new(FollowUp { push: Push(self.0.clone()), target: registration.target.clone() })
+    fn notification_handler(&self, registration: &Registration) -> Arc<NotificationHandler> {
+        Arc::new(NotificationHandler { push: Push(self.0.clone()), target: registration.target.clone() })
     }
 
     /// Notifies the selected registrations of a message.
@@ -320,7 +320,7 @@ impl Push {
         &self,
         context: &mut Context<'_>,
         stanza: &Envelope,
-        selects: impl Fn(&Registration) -> bool + Send,
+        is_selected: impl Fn(&Registration) -> bool + Send,
     ) {
         let mut all = match load_valid(context).await {
             Ok(all) => all,
@@ -328,8 +328,8 @@ impl Push {
                 return tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
             }
         };
-        for registration in all.0.iter_mut().filter(|it| selects(it)) {
-            if registration.burst_count == 0 && context.after(TIMEOUT, self.follow_up(registration)).is_err() {
+        for registration in all.0.iter_mut().filter(|it| is_selected(it)) {
+            if registration.burst_count == 0 && context.after(TIMEOUT, self.notification_handler(registration)).is_err() {
                 context.count("push", "dropped", 1);
                 continue;
             }
@@ -350,14 +350,14 @@ impl Push {
         let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
         let is_sent = context.domain_kind(target.service.domain()).is_some()
             && context
-                .request(IqType::Set, target.service.clone(), &request, TIMEOUT, self.follow_up(registration))
+                .request(IqType::Set, target.service.clone(), &request, TIMEOUT, self.notification_handler(registration))
                 .is_ok();
         context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
     }
 }
 
 /// Handles the app server's response to a notification, and the timer that ends a rate-limit period.
-struct FollowUp {
+struct NotificationHandler {
     push: Push,
     target: Target,
 }
@@ -408,7 +408,7 @@ impl Hook<SessionActivity> for Push {
 
 /// Ends a rate-limit period, and sends one more notification if the limit has suppressed any.
 #[async_trait]
-impl Hook<Timer> for FollowUp {
+impl Hook<Timer> for NotificationHandler {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         let Some(mut all) = context.account.take_cached::<Registrations>() else { return Flow::Continue };
         for registration in all.0.iter_mut().filter(|it| it.target == self.target) {
@@ -433,13 +433,13 @@ fn is_permanent_error(response: &Envelope) -> bool {
 }
 
 #[async_trait]
-impl Hook<IqResponse> for FollowUp {
+impl Hook<IqResponse> for NotificationHandler {
     async fn on(&self, context: &mut Context<'_>, IqResponse { stanza }: &mut IqResponse) -> Flow {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
             context.count("push", "failed", 1);
         }
         if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent_error(it))
-            && let Err(error) = self.count_errors(context, response.kind.is_error()).await
+            && let Err(error) = self.update_error_count(context, response.kind.is_error()).await
         {
             tracing::warn!(account = %context.account.jid, %error, "cannot update a push registration; check the database");
         }
@@ -447,8 +447,8 @@ impl Hook<IqResponse> for FollowUp {
     }
 }
 
-impl FollowUp {
-    async fn count_errors(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
+impl NotificationHandler {
+    async fn update_error_count(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
         let mut all = load_valid(context).await?;
         let found = all.0.iter_mut().find(|it| it.target == self.target);
         let Some(registration) = found.filter(|it| is_error || it.errors > 0) else { return Ok(()) };
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn only_sessions_that_are_not_active_are_notified_and_without_text() {
+    fn push_is_sent_only_for_inactive_or_detached_sessions_and_omits_the_body() {
         let world = world("");
         let [juliet, app, romeo] = set_up_push(&world);
         send_chat(&romeo, JULIET);

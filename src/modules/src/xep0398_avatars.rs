@@ -45,7 +45,7 @@ const DATA: &str = "urn:xmpp:avatar:data";
 const METADATA: &str = "urn:xmpp:avatar:metadata";
 const UPDATE: &str = "vcard-temp:x:update";
 /// The node options for an avatar made from a vCard photo. It is public, like the vCard.
-const PUBLIC: Preset = &[("access_model", "open")];
+const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 
 /// The module that converts between PEP avatars and vCard avatars.
 pub struct Avatars(pub(crate) Arc<Pep>);
@@ -86,8 +86,8 @@ fn publications(card: &Element) -> Vec<Publication> {
         Element::new(METADATA, "metadata").with_child(info),
     );
     vec![
-        Publication { node: DATA, options: PUBLIC, id: id.clone(), payload: data },
-        Publication { node: METADATA, options: PUBLIC, id, payload: metadata },
+        Publication { node: DATA, options: OPEN_ACCESS_PRESET, id: id.clone(), payload: data },
+        Publication { node: METADATA, options: OPEN_ACCESS_PRESET, id, payload: metadata },
     ]
 }
 
@@ -134,7 +134,7 @@ impl Extension for Avatars {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {
                 node: METADATA,
-                options: PUBLIC,
+                options: OPEN_ACCESS_PRESET,
                 id: "none".into(),
                 payload: Element::new(METADATA, "metadata"),
             }),
@@ -143,7 +143,7 @@ impl Extension for Avatars {
         Ok(self.0.publish(context, nodes, publications).await?)
     }
 
-    async fn shorten(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
+    async fn strip_derived_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
         let (mut nodes, owner) = (self.0.open(context).await?, context.account.jid.clone().into());
         let avatar = Element::new(ns::VCARD, "vCard").with_children(photo(context, &mut nodes, &owner).await?);
         nodes.close(context);

@@ -118,7 +118,7 @@ fn to_native(storage: &Element, native: &[Item]) -> Vec<(String, Element)> {
     storage.children().filter_map(convert).collect::<BTreeMap<_, _>>().into_iter().collect()
 }
 
-fn by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str, &'a str), Vec<&'a Element>> {
+fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str, &'a str), Vec<&'a Element>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     elements.for_each(|it| groups.entry((it.namespace(), it.name())).or_default().push(it));
     groups
@@ -128,7 +128,7 @@ fn by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&'a str
 /// (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE, "extensions"));
-    let (kept, mut changed) = (by_name(old.into_iter().flat_map(Element::children)), by_name(conference.children()));
+    let (kept, mut changed) = (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
     changed.retain(|name, elements| name.0 != LEGACY && kept.get(name) != Some(&*elements));
     let translated = translate(conference, NATIVE);
     if let Some(before) = before.filter(|it| changed.is_empty() && translate(it, NATIVE) == translated) {

@@ -104,14 +104,14 @@ impl Group {
     }
 
     /// Creates the group if necessary, and gives it exactly these members.
-    pub async fn set_members(&self, call: &Call, wanted: &BTreeSet<Jid>) -> Result<()> {
+    pub async fn set_members(&self, call: &Call, desired_members: &BTreeSet<Jid>) -> Result<()> {
         let existing = optional(self.members(call).await)?;
         if existing.is_none() {
             self.send_request(call, Request::Create { name: self.name.clone() }).await?;
         }
         let existing = existing.unwrap_or_default();
-        self.change_members(call, Request::Remove, Vec::from_iter(&existing - wanted)).await?;
-        self.change_members(call, Request::Add, Vec::from_iter(wanted - &existing)).await
+        self.change_members(call, Request::Remove, Vec::from_iter(&existing - desired_members)).await?;
+        self.change_members(call, Request::Add, Vec::from_iter(desired_members - &existing)).await
     }
 
     async fn change_members(

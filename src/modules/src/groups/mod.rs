@@ -34,7 +34,7 @@ const CHANGE_SIGNAL: &str = "group";
 const NAME_BYTES_MAX: usize = 255;
 const GROUPS_PER_ACCOUNT_MAX: u32 = 64;
 /// The maximum number of groups in a router's cache. A full cache is cleared.
-const CACHED_MAX: usize = 4_096;
+const CACHED_GROUPS_MAX: usize = 4_096;
 
 /// Key `groups`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -107,7 +107,7 @@ impl Groups {
     fn insert_cached(&self, entity: &BareJid, group: Group) -> Arc<Group> {
         let group = self.cached(entity, &group.version).unwrap_or_else(|| Arc::new(group));
         let mut cache = self.cache();
-        if cache.len() >= CACHED_MAX {
+        if cache.len() >= CACHED_GROUPS_MAX {
             cache.clear();
         }
         cache.insert(entity.clone(), group.clone());
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn members_see_each_other_at_once_and_until_they_leave() {
+    fn members_see_each_other_immediately_until_removed() {
         let world = world("");
         let [juliet, romeo, other] = online_users(&world, ["juliet", "romeo", "tybalt"]);
         command(&world, "create", &[]).unwrap();
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn only_existing_accounts_within_the_limit_are_members() {
+    fn adding_unknown_accounts_or_too_many_members_fails() {
         let world = world("groups.members_max = 2");
         online_users(&world, ["a", "b", "c"]);
         command(&world, "create", &[]).unwrap();

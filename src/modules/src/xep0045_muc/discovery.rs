@@ -11,13 +11,13 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY_KEY, Listing, MODERATION_0, ROOM_KEY, Room, TOMBSTONES};
+use super::room::{DIRECTORY_KEY, Listing, LEGACY_MODERATION, ROOM_KEY, Room, TOMBSTONES};
 use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
 const ROOMS_MAX: u32 = 200;
 /// §7.12: the disco node that returns the requester's reserved nick.
-const RESERVED_NICK: &str = "x-roomuser-item";
+const RESERVED_NICK_NODE: &str = "x-roomuser-item";
 
 /// Handles a stanza addressed to the service itself.
 pub(super) async fn handle_service_stanza(
@@ -35,7 +35,7 @@ pub(super) async fn handle_service_stanza(
     let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
     let result = match (payload.namespace(), kind) {
         (ns::DISCO_INFO, IqType::Get) => {
-            refuse_node(&payload)?;
+            reject_unknown_node(&payload)?;
             let features = [
                 ns::COMMANDS,
                 ns::DISCO_INFO,
@@ -67,7 +67,7 @@ pub(super) async fn handle_service_stanza(
             Some(Items { node: Some(ns::COMMANDS.into()), items }.to_element())
         }
         (ns::DISCO_ITEMS, IqType::Get) => {
-            refuse_node(&payload)?;
+            reject_unknown_node(&payload)?;
             // §6.3: the public rooms, sorted by address.
             Some(list(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
         }
@@ -156,16 +156,16 @@ pub(super) fn info(
     requester: &Jid,
     payload: &Element,
 ) -> Result<Element, StanzaError> {
-    if payload.attribute("node") == Some(RESERVED_NICK) {
+    if payload.attribute("node") == Some(RESERVED_NICK_NODE) {
         let nick = room.reserved_nick(requester).map(|nick| Identity::new("conference", "text").with_name(nick));
-        let info = Info { node: Some(RESERVED_NICK.into()), identities: nick.into_iter().collect(), ..Info::default() };
+        let info = Info { node: Some(RESERVED_NICK_NODE.into()), identities: nick.into_iter().collect(), ..Info::default() };
         return Ok(info.to_element());
     }
     if payload.attribute("node") == Some(ns::MUC_TRAFFIC) {
         // §18.1.1: the room forwards all traffic, so it has no list of allowed namespaces.
         return Err(Condition::ServiceUnavailable.into());
     }
-    refuse_node(payload)?;
+    reject_unknown_node(payload)?;
     let config = &room.config;
     let choose = |condition: bool, yes: &str, no: &str| if condition { yes.to_owned() } else { no.to_owned() };
     let mut features = vec![
@@ -198,7 +198,7 @@ pub(super) fn info(
             ns::ARCHIVE_EXTENDED,
             ns::STANZA_ID,
             ns::MODERATION,
-            MODERATION_0,
+            LEGACY_MODERATION,
             ns::RETRACTION,
             TOMBSTONES,
         ];
@@ -250,13 +250,13 @@ pub(super) fn items(room: &Room, requester: &Jid, payload: &Element) -> Result<E
     if payload.attribute("node") == Some(ns::COMMANDS) {
         return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(requester) }.to_element());
     }
-    refuse_node(payload)?;
+    reject_unknown_node(payload)?;
     let may_list_occupants = room.occupant(requester).is_some() || room.affiliation(requester) >= Affiliation::Member;
     let occupants = room.visible_occupants().filter(|_| may_list_occupants).map(|it| Item::new(it.address.clone()));
     Ok(Items { node: None, items: occupants.collect() }.to_element())
 }
 
-fn refuse_node(payload: &Element) -> Outcome {
+fn reject_unknown_node(payload: &Element) -> Outcome {
     match payload.attribute("node") {
         None | Some("") => Ok(()),
         Some(_) => Err(Condition::ItemNotFound.into()),

@@ -155,7 +155,7 @@ pub struct Rooms {
     /// The service administrators, who own every room.
     administrators: Arc<[BareJid]>,
     /// The paging limits of the rooms' archives.
-    pages: QueryHandler,
+    archive_queries: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     retention_days: u32,
 }
@@ -164,8 +164,8 @@ impl Rooms {
     /// Creates the module from its own configuration and that of the archive module.
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
-        let (config, pages) = (config.clone(), QueryHandler::new(archive));
-        Self { config, administrators, pages, retention_days: archive.retention_days }
+        let (config, archive_queries) = (config.clone(), QueryHandler::new(archive));
+        Self { config, administrators, archive_queries, retention_days: archive.retention_days }
     }
 }
 

@@ -69,17 +69,17 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
     // A vCard request goes to the account, and any other request to the client.
     if stanza.payload.as_ref().is_some_and(|payload| payload.is(ns::VCARD, "vCard")) {
         // The account may be in the room under several nicks, so the id also encodes which nick was queried.
-        let id = tagged_id(&other.address, &tagged_id(from, id));
+        let id = id_with_jid_hash(&other.address, &id_with_jid_hash(from, id));
         return Ok(send_to(other.jid.clone().into(), Envelope { id: Some(id.into()), ..request }));
     }
     let target = other.sessions().last().ok_or(Condition::ItemNotFound)?;
-    Ok(send_to(target.clone(), Envelope { id: Some(tagged_id(from, id).into()), ..request }))
+    Ok(send_to(target.clone(), Envelope { id: Some(id_with_jid_hash(from, id).into()), ..request }))
 }
 
 /// Relays a response to the requester's session whose JID hash prefixes the id. Returns `None` if no session matches.
 fn relay_response(from: &Occupant, requester: &Occupant, id: &str, stanza: &Envelope) -> Option<Effects> {
     let (session, id) =
-        requester.sessions().find_map(|session| Some((session, id.strip_prefix(&tagged_id(session, ""))?)))?;
+        requester.sessions().find_map(|session| Some((session, id.strip_prefix(&id_with_jid_hash(session, ""))?)))?;
     let stanza = stanza.clone().with_from(from.address.clone());
     Some(send_to(session.clone(), Envelope { id: Some(id.into()), ..stanza }))
 }
@@ -89,11 +89,11 @@ fn relay_account_response(room: &Room, account: &Jid, nick: &str, stanza: &Envel
     let mut nicks = room.occupants().filter(|occupant| occupant.jid.as_str() == account.as_str());
     let id = stanza.id.as_deref()?;
     let (queried, id) =
-        nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&tagged_id(&occupant.address, ""))?)))?;
+        nicks.find_map(|occupant| Some((occupant, id.strip_prefix(&id_with_jid_hash(&occupant.address, ""))?)))?;
     relay_response(queried, room.occupant_by_nick(nick)?, id, stanza)
 }
 
-fn tagged_id(session: &Jid, id: &str) -> String {
+fn id_with_jid_hash(session: &Jid, id: &str) -> String {
     format!("{:016x}-{id}", digest128(&[session.as_str().as_bytes()]) as u64)
 }
 

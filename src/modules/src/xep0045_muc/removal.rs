@@ -19,13 +19,13 @@ const PAGE_SIZE: u32 = 256;
 pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
     let account = &context.account.jid;
     // The second pass checks in the store that no reference is left, instead of trusting the rooms' responses.
-    for is_confirming in [false, true] {
+    for is_verification_pass in [false, true] {
         for key in [affiliation_key(account), creator_key(account)] {
             let mut after = None;
             loop {
                 let mut page = context.store().data_by_account(domain, &key, after.as_ref(), PAGE_SIZE).await?;
                 for (room, _) in page.iter().filter(|(_, value)| !is_ban(value)) {
-                    if is_confirming {
+                    if is_verification_pass {
                         return Err(OutcomeUnknown.into());
                     }
                     context.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;

@@ -89,7 +89,7 @@ impl Rooms {
             ("query", false) => Ok((Effects::default(), Some(archive::Query::form()))),
             ("query", true) => {
                 let (results, end) = self
-                    .pages
+                    .archive_queries
                     .run_query(context, &archive::Query::parse(payload)?, |message| room.redact_for(from, message))
                     .await?;
                 let send = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();

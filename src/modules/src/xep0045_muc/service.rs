@@ -49,14 +49,14 @@ impl Service for Rooms {
             return apply_effects(context, room, request, effects).await.map(|()| None);
         }
         if let Some(account) = removal::requested_account(request, "forget") {
-            let is_current = removal::is_removal_pending(context, &account).await?;
-            let effects = if is_current { room.revoke_account(&account) } else { Effects::default() };
+            let is_removal_pending = removal::is_removal_pending(context, &account).await?;
+            let effects = if is_removal_pending { room.revoke_account(&account) } else { Effects::default() };
             return apply_effects(context, room, request, effects).await.map(|()| None);
         }
         let iq = request.to_element().ok();
         let payload = |name| iq.as_ref()?.child(admin_requests::NAMESPACE, name);
-        if let Some(asked) = payload("real-addresses") {
-            let targets = asked.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
+        if let Some(query) = payload("real-addresses") {
+            let targets = query.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
             let real = targets.filter_map(|it| super::relay::real_address(context, &room, it));
             let item = |jid: Jid| Element::new(admin_requests::NAMESPACE, "item").with("jid", jid.as_str());
             let result = Element::new(admin_requests::NAMESPACE, "real-addresses").with_children(real.map(item));
@@ -76,7 +76,7 @@ impl Service for Rooms {
         match handled {
             Ok((effects, result)) => apply_effects(context, room, request, effects).await.map(|()| result),
             Err(error) => {
-                apply_effects(context, room, request, Effects { ends: is_new, ..Effects::default() }).await?;
+                apply_effects(context, room, request, Effects { destroys_room: is_new, ..Effects::default() }).await?;
                 Err(error)
             }
         }
@@ -151,7 +151,7 @@ impl Rooms {
             Ok(effects) => apply_effects(context, room, stanza, effects).await,
             Err(error) => {
                 // The state is unchanged, but a room that was created for the failed stanza must be removed.
-                let effects = Effects { ends: is_new, ..Effects::default() };
+                let effects = Effects { destroys_room: is_new, ..Effects::default() };
                 apply_effects(context, room, stanza, effects).await?;
                 Err(error)
             }
@@ -272,7 +272,7 @@ impl Rooms {
         let newest = store.log_page(jid, &newest).await?;
         let environment = self.environment(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, environment);
-        if room.as_ref().is_none_or(Room::is_abandoned) {
+        if room.as_ref().is_none_or(Room::is_empty_and_temporary) {
             // The room's last occupants were lost with the previous cluster generation, or its creation was never completed.
             context.remove_entity().await?;
             return Ok(None);
@@ -339,7 +339,7 @@ fn handle_presence(
         (PresenceType::Unavailable, Some(nick))
             if stanza.flags.has(Flags::MAYBE_APPLIED) && room.occupant(from).is_none() =>
         {
-            room.handle_repeated_leave(from, nick)
+            room.handle_retransmitted_leave(from, nick)
         }
         // Leaving always succeeds, even if the presence is too large.
         (PresenceType::Unavailable, _) => Ok(room.leave(from, presence.unwrap_or_default(), &[])),
@@ -466,7 +466,7 @@ async fn apply_effects(
     request: &Arc<Envelope>,
     mut effects: Effects,
 ) -> Outcome {
-    let (removals, ends) = (std::mem::take(&mut effects.remove_records), effects.ends);
+    let (removals, ends) = (std::mem::take(&mut effects.remove_records), effects.destroys_room);
     if !commit_and_send(context, request, effects).await? {
         return Ok(());
     }

@@ -11,17 +11,17 @@ use vesta_xmpp::{BareJid, Element, ns};
 use super::KEY;
 use crate::entity::parse_stored_xml;
 
-pub(crate) fn declare(it: &mut Declarations) {
-    it.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile", profile);
-    it.command(
+pub(crate) fn declare(declarations: &mut Declarations) {
+    declarations.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile", profile);
+    declarations.command(
         "user.set-profile",
         "PUT /users/{account}/profile",
         UserManager,
         "Edit profile. Fields that are left out are cleared.",
         set_profile,
     );
-    it.command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
-    it.command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
+    declarations.command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
+    declarations.command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
 }
 
 /// The common fields of a vCard.

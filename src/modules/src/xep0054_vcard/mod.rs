@@ -53,7 +53,7 @@ pub(crate) trait Extension: Send + Sync {
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
 
     /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back, such as the avatar.
-    async fn shorten(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
+    async fn strip_derived_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }
 
@@ -83,7 +83,7 @@ impl VCards {
         let mut stored = card.clone();
         if card.to_bytes(ns::CLIENT).len() > self.bytes_max {
             for extension in &self.extensions {
-                extension.shorten(context, &mut stored).await?;
+                extension.strip_derived_parts(context, &mut stored).await?;
             }
         }
         let change = match stored.nodes().is_empty() {

@@ -56,7 +56,7 @@ pub(super) enum Access {
 use Affiliation::{Member, Outcast, Owner, PublishOnly, Publisher};
 
 /// A rule: the affiliations, models and condition that it matches, and its outcome. `None` matches anything.
-type Row<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
+type AccessRule<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
 
 const ANY_MODEL: &[AccessModel] =
     &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
@@ -64,7 +64,7 @@ const ANY_MODEL: &[AccessModel] =
 /// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
 /// owner's presence, is in an allowed roster group, or has an approved subscription.
 #[rustfmt::skip]
-const READ_RULES: &[Row<&[AccessModel], Access>] = &[
+const READ_RULES: &[AccessRule<&[AccessModel], Access>] = &[
     // affiliation                   access model         qualifies
     (&[Outcast, PublishOnly],        ANY_MODEL,           None,        Access::Forbidden),
     (&[Owner, Publisher, Member],    ANY_MODEL,           None,        Access::Granted),
@@ -94,7 +94,7 @@ pub(super) enum WriteAccess {
 }
 
 #[rustfmt::skip]
-const WRITE_RULES: &[Row<Option<&str>, WriteAccess>] = &[
+const WRITE_RULES: &[AccessRule<Option<&str>, WriteAccess>] = &[
     // affiliation                   publish model        subscribed
     (&[Owner, Publisher],            None,                None,       WriteAccess::AllItems),
     (&[PublishOnly],                 None,                None,       WriteAccess::OwnItems),

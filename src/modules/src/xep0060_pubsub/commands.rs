@@ -21,43 +21,43 @@ use crate::forms::{self, Setting};
 
 const PREFIX: &str = "pubsub#";
 
-pub(super) fn declare(it: &mut Declarations) {
-    it.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
-    it.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
-    it.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node", get);
+pub(super) fn declare(declarations: &mut Declarations) {
+    declarations.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
+    declarations.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
+    declarations.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node", get);
     let text = "Edit node. Fields that are left out stay.";
-    it.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
-    it.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
-    it.command(
+    declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
+    declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
+    declarations.command(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
         Operator,
         "Configure node",
         configure,
     );
-    it.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change", set);
-    it.command(
+    declarations.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change", set);
+    declarations.command(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
         "Affiliations",
         affiliations,
     );
-    it.command(
+    declarations.command(
         "pubsub.affiliation",
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
         set_affiliation,
     );
-    it.command(
+    declarations.command(
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
         "Subscriptions",
         subscriptions,
     );
-    it.command(
+    declarations.command(
         "pubsub.items",
         "GET /domains/{domain}/nodes/{node}/items",
         Operator,
@@ -65,14 +65,14 @@ pub(super) fn declare(it: &mut Declarations) {
         items,
     )
     .effect = Effect::AuditedRead;
-    it.command(
+    declarations.command(
         "pubsub.purge",
         "DELETE /domains/{domain}/nodes/{node}/items",
         Operator,
         "Purge. Deletes all items of the node.",
         purge,
     );
-    it.command(
+    declarations.command(
         "pubsub.delete",
         "DELETE /domains/{domain}/nodes/{node}",
         Operator,
@@ -96,7 +96,7 @@ impl Node {
         optional(call.send_iq(&entity, is_set, request).await)?.ok_or_else(|| missing(format!("node {:?}", self.node)))
     }
 
-    async fn ask(&self, call: &Call, is_set: bool, verb: &str, child: Option<Element>) -> Result<Element> {
+    async fn send_owner_request(&self, call: &Call, is_set: bool, verb: &str, child: Option<Element>) -> Result<Element> {
         let verb = Element::new(ns::PUBSUB_OWNER, verb).with("node", &self.node).with_children(child);
         self.send(call, is_set, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(verb)).await
     }
@@ -107,7 +107,7 @@ fn grandchildren(element: &Element) -> impl Iterator<Item = &Element> {
 }
 
 async fn configuration(call: &Call, node: &Node) -> Result<Form> {
-    let answer = node.ask(call, false, "configure", None).await?;
+    let answer = node.send_owner_request(call, false, "configure", None).await?;
     Ok(Form::parse(grandchildren(&answer).next().unwrap_or(&answer))?)
 }
 
@@ -192,12 +192,12 @@ async fn create(
 }
 
 async fn update(call: Call, Details { of, configuration }: Details) -> Result<Saved<Details>> {
-    of.ask(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
+    of.send_owner_request(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
     saved(format!("Saved the node {:?}.", of.node), get(call, of).await?)
 }
 
 async fn configure(call: Call, Settings { of, settings }: Settings) -> Result<Done> {
-    of.ask(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
+    of.send_owner_request(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
     done(format!("Configured the node {:?}.", of.node))
 }
 
@@ -230,7 +230,7 @@ struct Affiliate {
 }
 
 async fn affiliations(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Affiliate>> {
-    let list = of.ask(&call, false, "affiliations", None).await?;
+    let list = of.send_owner_request(&call, false, "affiliations", None).await?;
     let rows = grandchildren(&list).map(|it| Affiliate {
         member: attribute_or_empty(it, "jid"),
         affiliation: attribute_or_empty(it, "affiliation"),
@@ -245,7 +245,7 @@ struct Subscription {
 }
 
 async fn subscriptions(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Subscription>> {
-    let list = of.ask(&call, false, "subscriptions", None).await?;
+    let list = of.send_owner_request(&call, false, "subscriptions", None).await?;
     let rows = grandchildren(&list).map(|it| Subscription {
         subscriber: attribute_or_empty(it, "jid"),
         state: attribute_or_empty(it, "subscription"),
@@ -267,7 +267,7 @@ struct NewAffiliation {
 async fn set_affiliation(call: Call, NewAffiliation { of, member, affiliation }: NewAffiliation) -> Result<Done> {
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
-    of.ask(&call, true, "affiliations", Some(change)).await?;
+    of.send_owner_request(&call, true, "affiliations", Some(change)).await?;
     done(format!("The affiliation of {member} is now {affiliation}."))
 }
 
@@ -290,11 +290,11 @@ async fn items(call: Call, node: Node) -> Result<Page<Item>> {
 }
 
 async fn purge(call: Call, node: Node) -> Result<Done> {
-    node.ask(&call, true, "purge", None).await?;
+    node.send_owner_request(&call, true, "purge", None).await?;
     done(format!("Purged the node {:?}.", node.node))
 }
 
 async fn delete(call: Call, node: Node) -> Result<Done> {
-    node.ask(&call, true, "delete", None).await?;
+    node.send_owner_request(&call, true, "delete", None).await?;
     done(format!("Deleted the node {:?}.", node.node))
 }

@@ -12,7 +12,7 @@ use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::{self, WriteAccess};
 use super::errors::{bad_request, error, unsupported};
-use super::node::{Node, collection};
+use super::node::{Node, item_collection};
 use super::options::Preset;
 use super::quota::item_bytes;
 use super::transaction::{NAME_BYTES_MAX, Request, Transaction, submitted_form, wrap_in_pubsub};
@@ -21,7 +21,7 @@ use crate::paging;
 use crate::refusal::Refusal;
 
 /// The maximum number of item ids in one request.
-const IDS_MAX: usize = 100;
+const REQUESTED_IDS_MAX: usize = 100;
 
 /// A published item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,14 +50,14 @@ impl Item {
 
     pub(super) fn into_element(self, namespace: &str, node: &Node) -> Element {
         let publisher = Some(self.publisher).filter(|_| node.options.get("itemreply") == "publisher");
-        let payload = self.payload.filter(|_| namespace == ns::PUBSUB || node.options.is_on("deliver_payloads"));
+        let payload = self.payload.filter(|_| namespace == ns::PUBSUB || node.options.is_enabled("deliver_payloads"));
         Element::new(namespace, "item").with("id", self.id).with_optional("publisher", publisher).with_children(payload)
     }
 }
 
 /// The positions of the items that have not expired.
 fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
-    let lifetime = node.options.count("item_expire", u64::MAX).saturating_mul(1_000);
+    let lifetime = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
     now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
 }
 
@@ -65,7 +65,7 @@ fn requested_ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
     let items = request.verb.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
     let ids = ids.ok_or_else(|| error(Condition::BadRequest, "item-required"))?;
-    if ids.len() > IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
+    if ids.len() > REQUESTED_IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
 }
 
 impl Transaction<'_> {
@@ -83,7 +83,7 @@ impl Transaction<'_> {
         let (node, rights) = (self.node(name)?, self.check_write_access(context, request)?);
         conditions.map_or(Ok(()), |form| node.options.check_preconditions(&form, &self.profile.limits))?;
         let Some(item) = self.checked_item(request, node)? else {
-            self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
+            self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
         };
         // A generated id is derived from the stanza, so it stays the same if the request is retransmitted to another leader.
@@ -103,7 +103,7 @@ impl Transaction<'_> {
     /// Validates a publish request against the node's options (§7.1.3.4 to §7.1.3.6), and returns its item, if any.
     fn checked_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
         let (has_payloads, is_persistent) =
-            (node.options.is_on("deliver_payloads"), node.options.is_on("persist_items"));
+            (node.options.is_enabled("deliver_payloads"), node.options.is_enabled("persist_items"));
         let refuse = |name| Err(error(Condition::BadRequest, name));
         let item = match request.verb.children().collect::<Vec<_>>()[..] {
             [] if is_persistent => return refuse("item-required"),
@@ -113,7 +113,7 @@ impl Transaction<'_> {
             [item] if item.is(ns::PUBSUB, "item") => item,
             _ => return Err(bad_request("A publish request must contain exactly one <item/>.")),
         };
-        let limit = node.options.count("max_payload_size", self.profile.limits.item_bytes_max);
+        let limit = node.options.capped_number("max_payload_size", self.profile.limits.item_bytes_max);
         match item.children().collect::<Vec<_>>()[..] {
             _ if item.attribute("id").is_some_and(|id| id.len() > NAME_BYTES_MAX) => {
                 Err(bad_request("The item's id is longer than 1023 bytes."))
@@ -174,7 +174,7 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let item =
             Item { id: id.to_owned(), payload, publisher: publisher.bare_str().to_owned(), published: context.now() };
-        if self.node(name)?.options.is_on("persist_items") {
+        if self.node(name)?.options.is_enabled("persist_items") {
             self.retract_oldest(context, name, id).await?;
             self.store(context, name, &item).await?;
         }
@@ -182,7 +182,7 @@ impl Transaction<'_> {
         let event = Element::new(ns::PUBSUB_EVENT, "items")
             .with("node", name)
             .with_child(item.into_element(ns::PUBSUB_EVENT, self.node(name)?));
-        self.announce(context, name, event).await
+        self.notify_subscribers(context, name, event).await
     }
 
     /// Retracts the oldest item to make room for the item `id`, if the node is full and its `publish_node_full` is `retract-oldest`.
@@ -191,12 +191,12 @@ impl Transaction<'_> {
         if options.get("publish_node_full") != "retract-oldest" {
             return Ok(());
         }
-        let (max_items, notifies) =
-            (options.count("max_items", self.profile.limits.items_max), options.is_on("notify_retract"));
+        let (max_items, should_notify) =
+            (options.capped_number("max_items", self.profile.limits.items_max), options.is_enabled("notify_retract"));
         let index = self.load_index(context, name).await?;
         let is_full = index.len() as u64 >= max_items && index.iter().all(|entry| entry.key != id);
         if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
-            Box::pin(self.remove(context, name, &oldest, notifies)).await?;
+            Box::pin(self.remove(context, name, &oldest, should_notify)).await?;
         }
         Ok(())
     }
@@ -204,7 +204,7 @@ impl Transaction<'_> {
     async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
         let limits = self.profile.limits;
         let value = item.to_bytes();
-        let before = self.load_bytes(context).await?;
+        let before = self.load_total_item_bytes(context).await?;
         let index = self.load_index(context, name).await?;
         let position = index.last().map_or(0, |last| last.position + 1).max(item.published.0 * 1_000);
         let replaced =
@@ -213,15 +213,15 @@ impl Transaction<'_> {
         let (bytes, count) = (item_bytes(name, &entry), index.len() as u64 + 1);
         index.push(entry);
         let node = self.node(name)?;
-        let (max_items, live) =
-            (node.options.count("max_items", limits.items_max), unexpired_positions(node, context.now()));
+        let (max_items, valid_positions) =
+            (node.options.capped_number("max_items", limits.items_max), unexpired_positions(node, context.now()));
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
-        let unexpired = node.index.iter().flatten().filter(|entry| live.contains(&entry.position)).count() as u64;
+        let unexpired = node.index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
             && ((keeps_all && count > max_items)
                 || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
-        self.changes.push(Change::ItemPut { collection: collection(name), key: item.id.clone(), position, value });
+        self.changes.push(Change::ItemPut { collection: item_collection(name), key: item.id.clone(), position, value });
         self.changed_item_nodes.insert(name.to_owned());
         self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
         self.keep_newest(name, max_items.min(unexpired))?;
@@ -230,7 +230,7 @@ impl Transaction<'_> {
                 error(Condition::Conflict, "node-full").with_text(format!("The node can hold at most {max_items} items."))
             );
         }
-        self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_items(all))
+        self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(all))
     }
 
     pub(super) async fn load_index(
@@ -240,7 +240,7 @@ impl Transaction<'_> {
     ) -> Result<&mut Vec<ItemEntry>, Refusal> {
         let node = self.node_mut(name)?;
         if node.index.is_none() {
-            node.index = Some(context.store().item_index(&context.account.jid, &collection(name)).await?);
+            node.index = Some(context.store().item_index(&context.account.jid, &item_collection(name)).await?);
         }
         Ok(node.index.get_or_insert_default())
     }
@@ -260,7 +260,7 @@ impl Transaction<'_> {
                 .bytes
                 .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
             self.changes
-                .push(Change::ItemsRemove { collection: collection(name), positions: first.position..=last.position });
+                .push(Change::ItemsRemove { collection: item_collection(name), positions: first.position..=last.position });
             self.changed_item_nodes.insert(name.to_owned());
         }
         Ok(())
@@ -270,7 +270,7 @@ impl Transaction<'_> {
     pub(super) fn clear(&mut self, name: &str) -> Result<(), Refusal> {
         self.node_mut(name)?.index = Some(Vec::new());
         self.state.bytes = None;
-        self.changes.push(Change::ItemsRemove { collection: collection(name), positions: ALL_POSITIONS });
+        self.changes.push(Change::ItemsRemove { collection: item_collection(name), positions: ALL_POSITIONS });
         self.changed_item_nodes.insert(name.to_owned());
         Ok(())
     }
@@ -283,20 +283,20 @@ impl Transaction<'_> {
         let (name, rights, ids) =
             (request.node()?, self.check_write_access(context, request)?, requested_ids(request)?);
         let options = &self.node(name)?.options;
-        if !options.is_on("persist_items") {
+        if !options.is_enabled("persist_items") {
             return Err(unsupported("persistent-items"));
         }
         if ids.is_empty() {
             return Err(error(Condition::BadRequest, "item-required"));
         }
-        let notifies =
-            request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_on("notify_retract"));
+        let should_notify =
+            request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_enabled("notify_retract"));
         for id in ids {
             self.check_ownership(context, request, rights, id).await?;
-            if !request.is_repeated && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
+            if !request.is_retransmitted && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
                 return Err(Condition::ItemNotFound.into());
             }
-            self.remove(context, name, id, notifies).await?;
+            self.remove(context, name, id, should_notify).await?;
         }
         Ok(None)
     }
@@ -306,7 +306,7 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         name: &str,
         id: &str,
-        notifies: bool,
+        should_notify: bool,
     ) -> Result<(), Refusal> {
         if let Some(at) = self.load_index(context, name).await?.iter().position(|entry| entry.key == id) {
             self.remove_entries(name, at..at + 1)?;
@@ -314,7 +314,7 @@ impl Transaction<'_> {
         let event = Element::new(ns::PUBSUB_EVENT, "items")
             .with("node", name)
             .with_child(Element::new(ns::PUBSUB_EVENT, "retract").with("id", id));
-        if notifies { self.announce(context, name, event).await } else { Ok(()) }
+        if should_notify { self.notify_subscribers(context, name, event).await } else { Ok(()) }
     }
 
     pub(super) async fn purge(
@@ -326,11 +326,11 @@ impl Transaction<'_> {
         if self.check_write_access(context, request)? < WriteAccess::AllItems {
             return Err(Condition::Forbidden.into());
         }
-        if !self.node(name)?.options.is_on("persist_items") {
+        if !self.node(name)?.options.is_enabled("persist_items") {
             return Err(unsupported("persistent-items"));
         }
         self.clear(name)?;
-        self.announce(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name)).await.map(|()| None)
+        self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name)).await.map(|()| None)
     }
 
     pub(super) async fn retrieve(
@@ -366,12 +366,12 @@ impl Transaction<'_> {
         context: &Context<'_>,
         name: &str,
     ) -> Result<Vec<ItemEntry>, Refusal> {
-        let live = unexpired_positions(self.node(name)?, context.now());
+        let valid_positions = unexpired_positions(self.node(name)?, context.now());
         Ok(self
             .load_index(context, name)
             .await?
             .iter()
-            .filter(|entry| live.contains(&entry.position))
+            .filter(|entry| valid_positions.contains(&entry.position))
             .cloned()
             .collect())
     }
@@ -414,7 +414,7 @@ async fn read_items(
 ) -> Result<Vec<Item>, StoreError> {
     context
         .store()
-        .items(&context.account.jid, &collection(name), positions, count)
+        .items(&context.account.jid, &item_collection(name), positions, count)
         .await?
         .into_iter()
         .map(Item::parse)

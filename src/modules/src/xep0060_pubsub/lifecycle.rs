@@ -17,10 +17,10 @@ use crate::entity::hash_name;
 use crate::refusal::Refusal;
 
 /// The attribute that marks a `<create/>` for an instant node. The service has chosen the node's name, so the result must include it.
-pub(super) const INSTANT: &str = "instant";
+pub(super) const INSTANT_NODE_ATTRIBUTE: &str = "instant";
 
-pub(super) fn too_many_nodes(limit: u64, holder: &str) -> Refusal {
-    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{holder} can have at most {limit} nodes."))
+pub(super) fn too_many_nodes(limit: u64, quota_subject: &str) -> Refusal {
+    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{quota_subject} can have at most {limit} nodes."))
 }
 
 impl Transaction<'_> {
@@ -32,7 +32,7 @@ impl Transaction<'_> {
             return Err(unsupported("collections"));
         }
         match self.state.nodes.get(&name) {
-            Some(node) if request.is_repeated && node.creator.as_str() == request.from.bare_str() => {}
+            Some(node) if request.is_retransmitted && node.creator.as_str() == request.from.bare_str() => {}
             Some(_) if !self.profile.is_personal || self.owns_all_nodes(request.from) => {
                 return Err(Condition::Conflict.into());
             }
@@ -41,13 +41,13 @@ impl Transaction<'_> {
                 self.add_node(context, &name, request.from, options)?;
             }
         }
-        let is_instant = !is_named || request.verb.attribute(INSTANT).is_some();
+        let is_instant = !is_named || request.verb.attribute(INSTANT_NODE_ATTRIBUTE).is_some();
         Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
     }
 
     pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {
         let defaults = self.profile.defaults(name);
-        form.map_or(Ok(defaults.clone()), |form| defaults.changed_by(form)?.check_limits(&self.profile.limits))
+        form.map_or(Ok(defaults.clone()), |form| defaults.with_form_applied(form)?.check_limits(&self.profile.limits))
     }
 
     /// Adds a node. For PEP, this also checks the creator's permission and the node quota. The pubsub service checks both separately.
@@ -103,18 +103,18 @@ impl Transaction<'_> {
             return Err(bad_request("The request has no form."));
         }
         let Some(form) = submitted_form(Some(request.verb))? else { return Ok(None) };
-        let options = node.options.changed_by(&form)?.check_limits(&self.profile.limits)?;
+        let options = node.options.with_form_applied(&form)?.check_limits(&self.profile.limits)?;
         let max_items =
-            if options.is_on("persist_items") { options.count("max_items", self.profile.limits.items_max) } else { 0 };
-        let values = options.is_on("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
-        let is_announced = options.is_on("notify_config");
+            if options.is_enabled("persist_items") { options.capped_number("max_items", self.profile.limits.items_max) } else { 0 };
+        let values = options.is_enabled("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
+        let is_announced = options.is_enabled("notify_config");
         self.load_index(context, name).await?;
         self.nodes_changed = true;
         self.node_mut(name)?.options = options;
         self.keep_newest(name, max_items)?;
         if is_announced {
             let event = Element::new(ns::PUBSUB_EVENT, "configuration").with("node", name).with_children(values);
-            self.announce(context, name, event).await?;
+            self.notify_subscribers(context, name, event).await?;
         }
         Ok(None)
     }
@@ -124,7 +124,7 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        if request.is_repeated && self.node(request.node()?).is_err() {
+        if request.is_retransmitted && self.node(request.node()?).is_err() {
             return Ok(None);
         }
         let (name, _) = self.owned_node(request)?;
@@ -138,9 +138,9 @@ impl Transaction<'_> {
         name: &str,
         redirect: Option<&str>,
     ) -> Result<(), Refusal> {
-        if self.node(name)?.options.is_on("notify_delete") {
+        if self.node(name)?.options.is_enabled("notify_delete") {
             let redirect = redirect.map(|uri| Element::new(ns::PUBSUB_EVENT, "redirect").with("uri", uri));
-            self.announce(
+            self.notify_subscribers(
                 context,
                 name,
                 Element::new(ns::PUBSUB_EVENT, "delete").with("node", name).with_children(redirect),

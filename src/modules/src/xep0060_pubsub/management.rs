@@ -12,7 +12,7 @@ use super::transaction::{Request, Transaction, wrap_in_pubsub};
 use crate::entity::{jid_attribute, parse_boolean};
 use crate::refusal::Refusal;
 
-const AUTHORIZATION: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
+const AUTHORIZATION_FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#subscribe_authorization";
 
 /// Extracts an owner's answer to a subscription request from a message, if it has one.
 pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
@@ -23,7 +23,7 @@ pub(crate) fn authorization_form(stanza: &Envelope) -> Option<Form> {
     let message = (is_message && may_have_form).then(|| stanza.to_element().ok())??;
     let mut forms =
         message.children().filter(|child| child.is(ns::DATA_FORMS, "x")).filter_map(|x| Form::parse(x).ok());
-    forms.find(|form| form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION))
+    forms.find(|form| form.kind == FormKind::Submit && form.form_type() == Some(AUTHORIZATION_FORM_TYPE))
 }
 
 impl Transaction<'_> {
@@ -34,7 +34,7 @@ impl Transaction<'_> {
             label: Some(label.into()),
             ..Field::new(name, [value])
         };
-        let form = Form { title: Some("Subscription request".into()), ..Form::of_type(FormKind::Form, AUTHORIZATION) }
+        let form = Form { title: Some("Subscription request".into()), ..Form::of_type(FormKind::Form, AUTHORIZATION_FORM_TYPE) }
             .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
             .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
             .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
@@ -51,7 +51,7 @@ impl Transaction<'_> {
         form: &Form,
     ) -> Result<(), Refusal> {
         let subscriber = form.value("pubsub#subscriber_jid").and_then(|jid| Jid::parse(jid).ok());
-        let (Some(name), Some(jid), Some(allows)) =
+        let (Some(name), Some(jid), Some(is_approved)) =
             (form.value("pubsub#node"), subscriber, form.value("pubsub#allow").and_then(parse_boolean))
         else {
             return Err(bad_request("The form needs pubsub#node, pubsub#subscriber_jid and pubsub#allow."));
@@ -62,7 +62,7 @@ impl Transaction<'_> {
         }
         // Another owner may have answered already.
         if node.subscription(&jid, context.now()).is_some_and(|it| it.is_pending) {
-            self.set_subscription(context, name, &jid, allows).await?;
+            self.set_subscription(context, name, &jid, is_approved).await?;
         }
         Ok(())
     }
@@ -137,7 +137,7 @@ impl Transaction<'_> {
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
         let (name, node) = self.owned_node(request)?;
-        let (model, had_owner) = (node.options.model(), node.owners().next().is_some());
+        let (model, had_owner) = (node.options.access_model(), node.owners().next().is_some());
         if !is_set {
             let members = node
                 .members
@@ -155,11 +155,11 @@ impl Transaction<'_> {
         }
         let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
         for change in request.verb.children() {
-            let (jid, Some(wanted)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else {
+            let (jid, Some(affiliation_name)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else {
                 continue;
             };
             let affiliation =
-                Affiliation::from_name(wanted).ok_or_else(|| bad_request("There is no such affiliation."))?;
+                Affiliation::from_name(affiliation_name).ok_or_else(|| bad_request("There is no such affiliation."))?;
             match (self.profile.is_personal, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {
                 (true, true, true) => continue,
                 (true, true, false) | (true, false, true) => {

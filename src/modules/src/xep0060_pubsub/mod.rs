@@ -50,7 +50,7 @@ pub(crate) use discovery::FEATURES;
 pub(crate) use errors::presence_subscription_required;
 pub use items::Item;
 pub(crate) use management::authorization_form;
-pub(crate) use node::collection;
+pub(crate) use node::item_collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;
 pub use settings::{Config, Creation, Limits};

@@ -38,7 +38,7 @@ pub(super) fn creator_key(jid: &Jid) -> String {
     format!("pubsub:creator:{}", jid.bare_str())
 }
 
-pub(crate) fn collection(node: &str) -> String {
+pub(crate) fn item_collection(node: &str) -> String {
     format!("pubsub:{node}")
 }
 
@@ -64,14 +64,14 @@ pub(super) struct Subscription {
     pub(super) jid: Jid,
     pub(super) is_pending: bool,
     /// The option `pubsub#deliver`.
-    pub(super) delivers: bool,
+    pub(super) delivery_enabled: bool,
     /// The option `pubsub#expire`.
     pub(super) expires: Option<DateTime>,
 }
 
 impl Subscription {
     pub(super) fn new(jid: Jid, is_pending: bool) -> Self {
-        Self { jid, is_pending, delivers: true, expires: None }
+        Self { jid, is_pending, delivery_enabled: true, expires: None }
     }
 
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {
@@ -93,7 +93,7 @@ impl Subscription {
 impl Member {
     pub(super) fn to_element(&self, node: &str) -> Element {
         let subscription =
-            |it: &Subscription| it.to_element("", None).with_optional("muted", (!it.delivers).then_some("true"));
+            |it: &Subscription| it.to_element("", None).with_optional("muted", (!it.delivery_enabled).then_some("true"));
         let element = Element::new("", "node").with("name", node).with("affiliation", self.affiliation.name());
         element.with_children(self.subscriptions.iter().map(subscription))
     }
@@ -104,7 +104,7 @@ impl Member {
             let subscription =
                 Subscription::new(Jid::parse(it.attribute("jid")?).ok()?, it.attribute("subscription")? == "pending");
             Some(Subscription {
-                delivers: it.attribute("muted").is_none(),
+                delivery_enabled: it.attribute("muted").is_none(),
                 expires: it.attribute("expiry").and_then(DateTime::parse),
                 ..subscription
             })
@@ -141,14 +141,14 @@ impl Node {
             .with("created", self.created.0.to_string());
         element
             .with_optional("members", (!self.members.is_empty()).then_some("true"))
-            .with_child(self.options.to_changes().to_element())
+            .with_child(self.options.to_non_default_form().to_element())
     }
 
     /// Parses a stored node into its name and the node, without its members.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
         let node = || {
             let options =
-                Options::default().changed_by(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
+                Options::default().with_form_applied(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
             let (creator, created) = (
                 BareJid::parse(element.attribute("creator")?).ok()?,
                 Timestamp(element.attribute("created")?.parse().ok()?),

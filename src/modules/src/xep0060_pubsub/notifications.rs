@@ -52,7 +52,7 @@ const LAST_ITEMS_BYTES_MAX: usize = 256 << 10;
 
 fn message_type(node: &Node) -> MessageType {
     // A headline reaches only online recipients.
-    if node.options.get("notification_type") == "normal" && !node.options.is_on("presence_based_delivery") {
+    if node.options.get("notification_type") == "normal" && !node.options.is_enabled("presence_based_delivery") {
         MessageType::Normal
     } else {
         MessageType::Headline
@@ -76,21 +76,21 @@ impl Transaction<'_> {
     }
 
     /// Notifies the subscribers who still have access to the node, and for PEP also the contacts who have access.
-    pub(super) async fn announce(
+    pub(super) async fn notify_subscribers(
         &mut self,
         context: &mut Context<'_>,
         name: &str,
         change: Element,
     ) -> Result<(), Refusal> {
         let (node, now) = (self.node(name)?, context.now());
-        if !node.options.is_on("deliver_notifications") {
+        if !node.options.is_enabled("deliver_notifications") {
             return Ok(());
         }
         let subscriptions = node.members.values().flat_map(|member| &member.subscriptions);
         let subscribers =
-            subscriptions.filter(|it| it.delivers && it.is_active(now)).map(|it| it.jid.clone()).collect();
+            subscriptions.filter(|it| it.delivery_enabled && it.is_active(now)).map(|it| it.jid.clone()).collect();
         // Under these access models, a subscriber loses access only through a change of affiliation, which also ends the subscription.
-        let skips_access_check = matches!(node.options.model(), AccessModel::Open | AccessModel::Authorize);
+        let skips_access_check = matches!(node.options.access_model(), AccessModel::Open | AccessModel::Authorize);
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let mut contacts = Vec::new();
@@ -119,7 +119,7 @@ impl Transaction<'_> {
         state: &str,
         mut to: Vec<Jid>,
     ) -> Result<(), Refusal> {
-        if self.node(name)?.options.is_on("notify_sub") {
+        if self.node(name)?.options.is_enabled("notify_sub") {
             to.extend(self.owners(name)?);
         }
         if !to.is_empty() {
@@ -136,7 +136,7 @@ impl Transaction<'_> {
         node: &Node,
         jids: Vec<Jid>,
     ) -> Result<Vec<Jid>, Refusal> {
-        let accesses = self.accesses(context, node, &jids).await?;
+        let accesses = self.access_of_each(context, node, &jids).await?;
         Ok(jids
             .into_iter()
             .zip(accesses)
@@ -148,9 +148,9 @@ impl Transaction<'_> {
     /// §6.1.7: sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
     pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
         let node = self.node(name)?;
-        let is_muted = node.subscription(to, context.now()).is_some_and(|it| !it.delivers);
+        let is_muted = node.subscription(to, context.now()).is_some_and(|it| !it.delivery_enabled);
         if node.options.get("send_last_published_item") == "never"
-            || !node.options.is_on("deliver_notifications")
+            || !node.options.is_enabled("deliver_notifications")
             || is_muted
         {
             return Ok(());

@@ -89,12 +89,12 @@ impl Options {
         self.0.get(name).and_then(|values| values.first()).map_or_else(default, String::as_str)
     }
 
-    pub(super) fn is_on(&self, name: &str) -> bool {
+    pub(super) fn is_enabled(&self, name: &str) -> bool {
         self.get(name) == "1"
     }
 
     /// The value of a numeric option, capped at `limit`. The value `max` yields `limit`.
-    pub(super) fn count(&self, name: &str, limit: u64) -> u64 {
+    pub(super) fn capped_number(&self, name: &str, limit: u64) -> u64 {
         self.get(name).parse().map_or(limit, |count: u64| count.min(limit))
     }
 
@@ -106,7 +106,7 @@ impl Options {
         self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn model(&self) -> AccessModel {
+    pub(super) fn access_model(&self) -> AccessModel {
         match self.get("access_model") {
             "open" => AccessModel::Open,
             "presence" => AccessModel::Presence,
@@ -117,16 +117,16 @@ impl Options {
     }
 
     /// Returns these options with a submitted form's values applied. Unknown fields are ignored.
-    pub(super) fn changed_by(&self, form: &Form) -> Result<Self, Refusal> {
+    pub(super) fn with_form_applied(&self, form: &Form) -> Result<Self, Refusal> {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = field_definition(field) else { continue };
-            let fault = if matches!(kind, Kind::Unsupported) {
+            let reason = if matches!(kind, Kind::Unsupported) {
                 "cannot be enabled on this server"
             } else {
                 "has an invalid value"
             };
-            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {fault}."));
+            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {reason}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
                 values => changed.0.insert(name, values),
@@ -148,10 +148,10 @@ impl Options {
 
     /// §7.1.5: checks the publish options. Each must be known, and equal to the node's setting.
     pub(super) fn check_preconditions(&self, form: &Form, limits: &Limits) -> Result<(), Refusal> {
-        let wanted = self.changed_by(form)?;
+        let wanted = self.with_form_applied(form)?;
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
             let is_met = field_definition(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
-                ("max_items", _) => self.count(name, limits.items_max) == wanted.count(name, limits.items_max),
+                ("max_items", _) => self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max),
                 (_, Kind::Texts | Kind::Jids) => self.list(name) == wanted.list(name),
                 _ => self.get(name) == wanted.get(name),
             });
@@ -197,7 +197,7 @@ impl Options {
     }
 
     /// Builds the form that is stored, with only the values that differ from the defaults.
-    pub(super) fn to_changes(&self) -> Form {
+    pub(super) fn to_non_default_form(&self) -> Form {
         let fields = self.0.iter().map(|(name, values)| Field::new(&format!("{PREFIX}{name}"), values.clone()));
         fields.fold(Form::new(FormKind::Submit), Form::with)
     }

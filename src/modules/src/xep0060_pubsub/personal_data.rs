@@ -7,7 +7,7 @@ use vesta_management::{Call, Database, Result, database};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::Item;
-use super::node::{NODES_KEY, collection, member_key};
+use super::node::{NODES_KEY, item_collection, member_key};
 use super::service::INTERNAL_NAMESPACE;
 use super::transaction::Transaction;
 use crate::erasure::{erase_from_values, refers_to};
@@ -30,7 +30,7 @@ impl PersonalData for PubsubPersonalData {
 
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) for their conversations with it.
 async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
-    let (head, mut after) = (item_head(&erasure.account), database::Item::default());
+    let (head, mut after) = (stored_item_prefix(&erasure.account), database::Item::default());
     loop {
         let mut items = call.database().items_after(&after, head.len()).await?;
         for item in &items {
@@ -61,7 +61,7 @@ fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
 }
 
 /// The prefix of every stored item from this publisher: the start tag, up to the end of its `publisher` attribute.
-fn item_head(publisher: &BareJid) -> Vec<u8> {
+fn stored_item_prefix(publisher: &BareJid) -> Vec<u8> {
     let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published: Timestamp(0) };
     let bytes = item.to_bytes();
     bytes.strip_suffix(b"/>").unwrap_or(&bytes).to_vec()
@@ -69,7 +69,7 @@ fn item_head(publisher: &BareJid) -> Vec<u8> {
 
 /// The name of the node whose items are stored in this collection.
 fn node_of(name: &str) -> Option<&str> {
-    name.strip_prefix(&collection(""))
+    name.strip_prefix(&item_collection(""))
 }
 
 impl Transaction<'_> {

@@ -7,13 +7,13 @@ use vesta_engine::hooks::Context;
 use vesta_engine::store::ItemEntry;
 
 use super::errors::quota_exceeded;
-use super::node::{Member, Node, collection};
+use super::node::{Member, Node, item_collection};
 use super::transaction::Transaction;
 use crate::refusal::Refusal;
 
 /// The bytes that an item counts towards the quota, as in [`Store::item_bytes`](vesta_engine::Store::item_bytes).
 pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
-    (collection(node).len() + entry.key.len()) as u64 + entry.bytes
+    (item_collection(node).len() + entry.key.len()) as u64 + entry.bytes
 }
 
 /// The size in bytes of the stored nodes and members, excluding items.
@@ -41,7 +41,7 @@ impl Transaction<'_> {
     }
 
     /// Returns the total size of all items in bytes, and loads it from the store if it is not cached.
-    pub(super) async fn load_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
+    pub(super) async fn load_total_item_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
         match self.state.bytes {
             Some(bytes) => Ok(bytes),
             None => Ok(*self.state.bytes.insert(context.store().item_bytes(&context.account.jid).await?)),
@@ -49,7 +49,7 @@ impl Transaction<'_> {
     }
 
     /// Checks that items of this total size, together with the nodes, fit into the quota.
-    pub(super) fn check_items(&self, bytes: u64) -> Result<(), Refusal> {
+    pub(super) fn check_item_quota(&self, bytes: u64) -> Result<(), Refusal> {
         let limit = self.profile.limits.bytes_max;
         match bytes + self.node_bytes() > limit {
             true => Err(quota_exceeded(format!(
@@ -66,8 +66,8 @@ impl Transaction<'_> {
             return Err(quota_exceeded(format!("The subscriptions and affiliations would exceed {limit} bytes.")));
         }
         if after.nodes > before.nodes {
-            let bytes = self.load_bytes(context).await?;
-            self.check_items(bytes)?;
+            let bytes = self.load_total_item_bytes(context).await?;
+            self.check_item_quota(bytes)?;
         }
         Ok(())
     }

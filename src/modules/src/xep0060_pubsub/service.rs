@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, PresenceType, S
 use super::access::{self, Access};
 use super::discovery::{FEATURES, title};
 use super::errors::error;
-use super::lifecycle::{INSTANT, too_many_nodes};
+use super::lifecycle::{INSTANT_NODE_ATTRIBUTE, too_many_nodes};
 use super::management::authorization_form;
 use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
 use super::subscriptions::memberships_result;
@@ -132,7 +132,7 @@ impl Pubsub {
             return false;
         }
         let create =
-            Element::new(ns::PUBSUB, "create").with("node", hash_name(&context.stanza_key())).with(INSTANT, "true");
+            Element::new(ns::PUBSUB, "create").with("node", hash_name(&context.stanza_key())).with(INSTANT_NODE_ATTRIBUTE, "true");
         let pubsub = Element::new(ns::PUBSUB, "pubsub")
             .with_child(create)
             .with_children(pubsub.take_child(ns::PUBSUB, "configure"));
@@ -149,7 +149,7 @@ impl Pubsub {
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
         let mut nodes = Transaction::open(context, &self.profile).await?;
-        let (was_new, was_known) = (nodes.is_new(), nodes.has_member(from));
+        let (was_new, was_member) = (nodes.is_new(), nodes.has_member(from));
         let is_disco =
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
         let mut outcome =
@@ -162,8 +162,8 @@ impl Pubsub {
             };
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
             outcome = self.check_creation(context, from).await.and(outcome);
-        } else if outcome.is_ok() && !was_known && nodes.has_member(from) {
-            outcome = self.check_subscriptions(context, from).await.and(outcome);
+        } else if outcome.is_ok() && !was_member && nodes.has_member(from) {
+            outcome = self.check_subscription_quota(context, from).await.and(outcome);
         }
         match outcome {
             Ok(_) => *notifications = nodes.commit(context).await?,
@@ -185,18 +185,18 @@ impl Pubsub {
                 return Err(Refusal::from(Condition::Forbidden).with_text("You may not create nodes here."));
             }
         }
-        for (key, limit, holder) in [
+        for (key, limit, quota_subject) in [
             (creator_key(from), self.config.limits.nodes_per_account, "An account"),
             (NODES_KEY.into(), self.config.nodes_max, "The service"),
         ] {
             if store.data_count(domain, &key).await? >= limit {
-                return Err(too_many_nodes(limit, holder));
+                return Err(too_many_nodes(limit, quota_subject));
             }
         }
         Ok(())
     }
 
-    async fn check_subscriptions(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
+    async fn check_subscription_quota(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
         let limit = self.config.subscriptions_per_account;
         if context.store().data_count(context.account.jid.domain(), &member_key(from)).await? < limit {
             return Ok(());
@@ -212,8 +212,8 @@ impl Pubsub {
         stanza: &Envelope,
     ) -> Result<Option<Element>, Refusal> {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::ServiceUnavailable)?;
-        let own_list = verb(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
-        match (payload.namespace(), stanza.kind, own_list) {
+        let membership_query = verb(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
+        match (payload.namespace(), stanza.kind, membership_query) {
             (ns::DISCO_INFO, StanzaType::Iq(IqType::Get), _) => {
                 let features = FEATURES
                     .iter()
@@ -244,7 +244,7 @@ impl Pubsub {
                 let (name, node) = node?;
                 let member = members.get(&name).cloned().unwrap_or_default();
                 let access =
-                    access::read_access(member.affiliation, node.options.model(), !member.subscriptions.is_empty());
+                    access::read_access(member.affiliation, node.options.access_model(), !member.subscriptions.is_empty());
                 if matches!(access, Access::Granted | Access::NeedsApproval) || self.is_administrator(context, from) {
                     nodes.push((name, title(&node)));
                 }

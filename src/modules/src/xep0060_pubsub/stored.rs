@@ -8,7 +8,7 @@ use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::access::Affiliation;
-use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, collection, creator_key, member_key};
+use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, item_collection, creator_key, member_key};
 use super::{Item, Profile};
 use crate::entity::parse_stored_xml;
 
@@ -62,7 +62,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
     for whole in nodes {
         let mut options = profile.defaults(&whole.name);
         for field in &whole.options.fields {
-            match options.changed_by(&Form::new(FormKind::Submit).with(field.clone())) {
+            match options.with_form_applied(&Form::new(FormKind::Submit).with(field.clone())) {
                 Ok(changed) => options = changed,
                 Err(_) => invalid.push(whole.name.clone()),
             }
@@ -85,7 +85,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
         let mut next = 0;
         for item in whole.items {
             let (position, value) = (next.max(item.published.0.saturating_mul(1_000)), item.to_bytes());
-            changes.push(Change::ItemPut { collection: collection(&whole.name), key: item.id, position, value });
+            changes.push(Change::ItemPut { collection: item_collection(&whole.name), key: item.id, position, value });
             next = position + 1;
         }
     }
@@ -106,7 +106,7 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeN
     let mut nodes = BTreeMap::new();
     for element in parse_stored_xml(&list)?.children() {
         let (name, node) = Node::parse(element)?;
-        let items = store.items(owner, &collection(&name), ALL_POSITIONS, u32::MAX).await?;
+        let items = store.items(owner, &item_collection(&name), ALL_POSITIONS, u32::MAX).await?;
         let items = items.into_iter().map(Item::parse).collect::<Result<_, _>>()?;
         let mut options = node.options.to_form(FormKind::Submit);
         options.fields.retain(|field| !field.values.is_empty());

@@ -23,7 +23,7 @@ fn options_form(subscription: Option<&Subscription>) -> Element {
         label: Some(label.into()),
         ..Field::new(name, value)
     };
-    let delivers = u8::from(subscription.is_none_or(|it| it.delivers)).to_string();
+    let delivers = u8::from(subscription.is_none_or(|it| it.delivery_enabled)).to_string();
     let expires = subscription.and_then(|it| it.expires).map(|it| it.to_string());
     Form::of_type(FormKind::Form, "http://jabber.org/protocol/pubsub#subscribe_options")
         .with(field("pubsub#deliver", FieldKind::Boolean, "Receive notifications", Some(delivers)))
@@ -39,7 +39,7 @@ fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Re
     let Some(form) = submitted_form(options)? else { return Ok(subscription) };
     let invalid = || error(Condition::BadRequest, "invalid-options");
     if let Some(value) = form.value("pubsub#deliver") {
-        subscription.delivers = parse_boolean(value).ok_or_else(invalid)?;
+        subscription.delivery_enabled = parse_boolean(value).ok_or_else(invalid)?;
     }
     if form.field("pubsub#expire").is_some() {
         let value = form.value("pubsub#expire").filter(|value| !value.is_empty());
@@ -89,10 +89,10 @@ impl Transaction<'_> {
         }
         let node = self.node(name)?;
         let before = node.subscription(&jid, context.now());
-        if !node.options.is_on("subscribe") {
+        if !node.options.is_enabled("subscribe") {
             return Err(unsupported("subscribe"));
         }
-        if is_pending && before.is_some() && !request.is_repeated {
+        if is_pending && before.is_some() && !request.is_retransmitted {
             return Err(error(Condition::NotAuthorized, "pending-subscription"));
         }
         let is_new = !is_pending && before.is_none_or(|it| it.is_pending);
@@ -140,7 +140,7 @@ impl Transaction<'_> {
                 Err(error(Condition::NotAcceptable, "invalid-subid"))
             }
             Some(subscription) => Ok(subscription.clone()),
-            None if request.is_repeated && request.verb.name() == "unsubscribe" => Ok(Subscription::new(jid, false)),
+            None if request.is_retransmitted && request.verb.name() == "unsubscribe" => Ok(Subscription::new(jid, false)),
             None => Err(cancel_error(Condition::UnexpectedRequest, "not-subscribed")),
         }
     }

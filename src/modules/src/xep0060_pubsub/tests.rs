@@ -46,7 +46,7 @@ fn affiliate(name: &str, affiliation: &str) -> String {
 }
 
 /// Creates the node `n`, and returns its owner Juliet and the unaffiliated user Romeo.
-fn with_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
+fn set_up_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
     let pair = online_users(world, ["juliet", "romeo"]);
     set(&pair[0], &create("n", options), OK);
     pair
@@ -57,7 +57,7 @@ fn reading_rules_match_the_specification_row_by_row() {
     use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsGroup, NeedsPresence};
     let models =
         [AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
-    for (affiliation, without, with) in [
+    for (affiliation, if_unqualified, if_qualified) in [
         (Affiliation::Owner, [Granted; 5], [Granted; 5]),
         (Affiliation::Publisher, [Granted; 5], [Granted; 5]),
         (Affiliation::Member, [Granted; 5], [Granted; 5]),
@@ -71,7 +71,7 @@ fn reading_rules_match_the_specification_row_by_row() {
     ] {
         assert_eq!(
             [false, true].map(|qualifies| models.map(|model| access::read_access(affiliation, model, qualifies))),
-            [without, with],
+            [if_unqualified, if_qualified],
             "{affiliation:?}"
         );
     }
@@ -98,9 +98,9 @@ fn writing_rules_match_the_specification_row_by_row() {
 }
 
 #[test]
-fn subscriber_is_notified_of_the_whole_life_of_a_node() {
+fn subscriber_is_notified_of_every_node_event_until_deletion() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "notify_config=1");
+    let [juliet, romeo] = set_up_node(&world, "notify_config=1");
     set(&juliet, &publish("1"), "result id='1'");
     send_iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
     assert_receives(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
@@ -123,7 +123,7 @@ fn subscriber_is_notified_of_the_whole_life_of_a_node() {
 }
 
 #[test]
-fn each_access_model_refuses_strangers_and_admits_its_own() {
+fn each_access_model_admits_only_qualifying_users() {
     let world = world("");
     world.befriend("juliet@example.com", "nurse@example.com");
     let [juliet, romeo, nurse] = online_users(&world, ["juliet", "romeo", "nurse"]);
@@ -154,7 +154,7 @@ fn each_access_model_refuses_strangers_and_admits_its_own() {
 #[test]
 fn owner_approves_a_pending_subscription() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "access_model=authorize");
+    let [juliet, romeo] = set_up_node(&world, "access_model=authorize");
     set(&romeo, &subscribe("romeo"), "'pending'");
     assert_receives(&juliet, &["subscribe_authorization romeo@example.com"]);
     set(&romeo, &subscribe("romeo"), "pending-subscription");
@@ -171,7 +171,7 @@ fn owner_approves_a_pending_subscription() {
 #[test]
 fn subscriber_who_loses_access_is_no_longer_notified() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "access_model=whitelist");
+    let [juliet, romeo] = set_up_node(&world, "access_model=whitelist");
     set(&juliet, &affiliate("romeo", "member"), OK);
     set(&romeo, &subscribe("romeo"), OK);
     get(&romeo, "<affiliations/>", "'n' 'member'");
@@ -185,9 +185,9 @@ fn subscriber_who_loses_access_is_no_longer_notified() {
 }
 
 #[test]
-fn open_publishing_protects_the_items_of_others() {
+fn open_publish_model_forbids_changing_other_publishers_items() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "publish_model=open");
+    let [juliet, romeo] = set_up_node(&world, "publish_model=open");
     set(&juliet, &publish("hers"), OK);
     set(&romeo, &publish("his"), OK);
     for request in [&publish("hers"), "<retract node='n'><item id='hers'/></retract>", "owner:<purge node='n'/>"] {
@@ -199,7 +199,7 @@ fn open_publishing_protects_the_items_of_others() {
 #[test]
 fn newest_items_are_kept_and_paged() {
     let world = world("");
-    let [juliet, _] = with_node(&world, "max_items=4 item_expire=60");
+    let [juliet, _] = set_up_node(&world, "max_items=4 item_expire=60");
     for id in ["1", "2", "3", "4", "5", "2"] {
         set(&juliet, &publish(id), OK);
     }
@@ -218,7 +218,7 @@ fn newest_items_are_kept_and_paged() {
 #[test]
 fn subscription_options_mute_and_expire() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "send_last_published_item=on_sub_and_presence");
+    let [juliet, romeo] = set_up_node(&world, "send_last_published_item=on_sub_and_presence");
     let options = |pairs| format!("<options node='n' jid='romeo@example.com'>{}</options>", form("pubsub#", pairs));
     set(&romeo, &subscribe("romeo"), OK);
     set(&romeo, &options("deliver=0"), OK);
@@ -235,7 +235,7 @@ fn subscription_options_mute_and_expire() {
 #[test]
 fn malformed_requests_get_their_errors_and_change_nothing() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "max_payload_size=100");
+    let [juliet, romeo] = set_up_node(&world, "max_payload_size=100");
     let item = |content: &str| format!("<publish node='n'><item>{content}</item></publish>");
     let with_options = |pairs| format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", pairs));
     for (request, expected) in [
@@ -268,11 +268,11 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
 }
 
 #[test]
-fn quotas_answer_with_their_limits() {
+fn quota_errors_state_the_exceeded_limit() {
     let world = world(
         "[pubsub]\nnodes_max = 3\nsubscriptions_per_account = 1\nlimits = { nodes_per_account = 2, bytes_max = 150, subscribers_max = 2 }",
     );
-    let [juliet, romeo] = with_node(&world, "");
+    let [juliet, romeo] = set_up_node(&world, "");
     set(&juliet, &create("o", ""), OK);
     set(&juliet, &create("p", ""), "max-nodes-exceeded account");
     set(&juliet, &publish("1"), OK);
@@ -290,7 +290,7 @@ fn quotas_answer_with_their_limits() {
 #[test]
 fn discovery_shows_public_nodes_and_their_items() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "title=News");
+    let [juliet, romeo] = set_up_node(&world, "title=News");
     set(&juliet, &create("secret", "access_model=whitelist"), OK);
     set(&juliet, &publish("1"), OK);
     let instant = set(&juliet, "<create/>", "<create node=");
@@ -310,7 +310,7 @@ fn discovery_shows_public_nodes_and_their_items() {
 #[test]
 fn repeated_publish_stores_one_item() {
     let world = world("");
-    let [juliet, _] = with_node(&world, "");
+    let [juliet, _] = set_up_node(&world, "");
     let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap(&publish("1")));
     juliet.sends(&request);
     juliet.sends_again(&request);
@@ -319,9 +319,9 @@ fn repeated_publish_stores_one_item() {
 }
 
 #[test]
-fn removed_account_leaves_its_successor_no_rights() {
+fn reregistered_account_does_not_inherit_node_rights() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "");
+    let [juliet, romeo] = set_up_node(&world, "");
     set(&romeo, &create("his", "access_model=whitelist"), OK);
     set(&romeo, &affiliate("juliet", "owner").replace("'n'", "'his'"), OK);
     juliet.disconnects();
@@ -336,15 +336,15 @@ fn every_registered_option_is_a_valid_precondition() {
     let world = world("");
     let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
                    publish_node_full=reject collection=";
-    let [juliet, _] = with_node(&world, options);
+    let [juliet, _] = set_up_node(&world, options);
     set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", options)), OK);
     set(&juliet, &create("m", "purge_offline=1"), "not-acceptable");
 }
 
 #[test]
-fn owners_are_notified_of_subscriptions_if_they_ask() {
+fn owners_are_notified_of_subscriptions_with_notify_sub() {
     let world = world("");
-    let [juliet, romeo] = with_node(&world, "notify_sub=1");
+    let [juliet, romeo] = set_up_node(&world, "notify_sub=1");
     set(&romeo, &subscribe("romeo"), OK);
     set(&romeo, &subscribe("romeo"), OK);
     set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
@@ -357,7 +357,7 @@ fn a_full_node_rejects_or_retracts_as_configured() {
         [("reject", "node-full", &[][..]), ("retract-oldest", OK, &["<retract id='1'", "text-2"])]
     {
         let world = world("");
-        let [juliet, romeo] = with_node(&world, &format!("max_items=1 publish_node_full={action}"));
+        let [juliet, romeo] = set_up_node(&world, &format!("max_items=1 publish_node_full={action}"));
         set(&romeo, &subscribe("romeo"), OK);
         set(&juliet, &publish("1"), OK);
         world.forget_received();

@@ -23,7 +23,7 @@ pub(super) const NAME_BYTES_MAX: usize = 1_023;
 /// An account's cache keeps a node's index only up to this length, so that an idle session stays small.
 const CACHED_ENTRIES_MAX: usize = 4;
 /// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
-const OWNERS_MAX: usize = 8;
+const CONSULTED_OWNERS_MAX: usize = 8;
 /// The default options of a PEP node (XEP-0163 §5).
 const PEP_DEFAULTS: Preset =
     &[("access_model", "presence"), ("max_items", "1"), ("send_last_published_item", "on_sub_and_presence")];
@@ -65,7 +65,7 @@ pub(super) struct Request<'a> {
     /// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
     pub(super) verb: &'a Element,
     /// Whether the request is a retransmission, which an earlier leader may have executed already.
-    pub(super) is_repeated: bool,
+    pub(super) is_retransmitted: bool,
 }
 
 impl<'a> Request<'a> {
@@ -80,10 +80,10 @@ impl<'a> Request<'a> {
 
 /// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
 pub(crate) fn verb(pubsub: &Element) -> Option<&Element> {
-    let mut own = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
+    let mut same_namespace_children = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
     let is_modifier = |child: &Element| matches!(child.name(), "configure" | "options" | "publish-options");
-    let first = own.next()?;
-    Some(if is_modifier(first) { own.next().unwrap_or(first) } else { first })
+    let first = same_namespace_children.next()?;
+    Some(if is_modifier(first) { same_namespace_children.next().unwrap_or(first) } else { first })
 }
 
 /// The submitted form in an element. `None` if there is none or it was cancelled.
@@ -146,7 +146,7 @@ impl<'p> Transaction<'p> {
         let pubsub =
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
-        let request = &Request { from, pubsub: &pubsub, verb, is_repeated: stanza.flags.has(Flags::MAYBE_APPLIED) };
+        let request = &Request { from, pubsub: &pubsub, verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
         let (is_owner_request, is_set) =
             (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.overhead());
@@ -259,13 +259,13 @@ impl<'p> Transaction<'p> {
     }
 
     /// Returns the read access that each of these JIDs has to a node.
-    pub(super) async fn accesses(
+    pub(super) async fn access_of_each(
         &self,
         context: &mut Context<'_>,
         node: &Node,
         jids: &[Jid],
     ) -> Result<Vec<Access>, StoreError> {
-        let (model, now) = (node.options.model(), context.now());
+        let (model, now) = (node.options.access_model(), context.now());
         let mut rosters = Vec::new();
         if matches!(model, AccessModel::Presence | AccessModel::Roster)
             && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
@@ -273,7 +273,7 @@ impl<'p> Transaction<'p> {
             if self.profile.is_personal {
                 rosters.push(context.contacts().await?);
             } else {
-                for owner in node.owners().take(OWNERS_MAX) {
+                for owner in node.owners().take(CONSULTED_OWNERS_MAX) {
                     rosters.push(context.contacts_of(owner).await?);
                 }
             }
@@ -288,7 +288,7 @@ impl<'p> Transaction<'p> {
     }
 
     pub(super) async fn access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<Access, Refusal> {
-        let accesses = self.accesses(context, self.node(name)?, std::slice::from_ref(jid)).await?;
+        let accesses = self.access_of_each(context, self.node(name)?, std::slice::from_ref(jid)).await?;
         Ok(accesses.first().copied().unwrap_or(Access::Forbidden))
     }
 

@@ -47,9 +47,9 @@ const SOFTWARE: &str = "urn:vesta:server";
 const KEY_PREFIX: &str = "caps:";
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of hashes in a router's cache, which is emptied when it is full.
-const CACHED_MAX: usize = 4_096;
+const CACHED_HASHES_MAX: usize = 4_096;
 /// Maximum number of hashes that one account stores in the database.
-const STORED_MAX: usize = 8;
+const STORED_HASHES_MAX: usize = 8;
 const NODES_MAX: usize = 128;
 const NODE_BYTES_MAX: usize = 256;
 
@@ -98,15 +98,15 @@ impl Module for Capabilities {
         let Ok(info) = Info::parse(&xep0030_disco::info(&hooks.server)) else { return };
         let (features, nodes): (Vec<_>, _) = hashes::advertise(SOFTWARE, &info).into_iter().unzip();
         features.into_iter().for_each(|feature| hooks.stream_feature(feature));
-        hooks.nodes.push(Arc::new(OwnNodes(nodes)));
+        hooks.nodes.push(Arc::new(ServerCapsNodes(nodes)));
     }
 }
 
 /// The disco nodes under which the server advertises its own capabilities.
-struct OwnNodes(Vec<String>);
+struct ServerCapsNodes(Vec<String>);
 
 #[async_trait]
-impl DiscoNodes for OwnNodes {
+impl DiscoNodes for ServerCapsNodes {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
         let is_own = |node: &&str| {
             request.scope == Scope::Server && query.namespace() == ns::DISCO_INFO && self.0.iter().any(|it| it == node)
@@ -125,19 +125,19 @@ fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
 }
 
 fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a SessionCaps> {
-    context.account.cached::<Sessions>()?.0.iter().find(|known| known.session == session)
+    context.account.cached::<Sessions>()?.0.iter().find(|cached_caps| cached_caps.session == session)
 }
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
-fn set_session_caps(context: &mut Context<'_>, session: u64, known: Option<SessionCaps>) {
+fn set_session_caps(context: &mut Context<'_>, session: u64, cached_caps: Option<SessionCaps>) {
     let Some(mut sessions) =
-        context.account.take_cached::<Sessions>().or_else(|| known.as_ref().map(|_| Sessions::default()))
+        context.account.take_cached::<Sessions>().or_else(|| cached_caps.as_ref().map(|_| Sessions::default()))
     else {
         return;
     };
     let bound = context.sessions();
     sessions.0.retain(|it| it.session != session && bound.iter().any(|bound| bound.key.number == it.session));
-    sessions.0.extend(known);
+    sessions.0.extend(cached_caps);
     sessions.0.shrink_to_fit();
     context.account.cache(sessions);
 }
@@ -149,7 +149,7 @@ impl Capabilities {
 
     fn add_to_cache(&self, key: String, interests: Interests) {
         let mut cache = self.cache();
-        if cache.len() >= CACHED_MAX {
+        if cache.len() >= CACHED_HASHES_MAX {
             cache.clear();
         }
         cache.insert(key, interests);
@@ -166,7 +166,7 @@ impl Capabilities {
         if session_caps(context, session.key.number).is_none() {
             self.resolve(context, session, Interests::default(), listener).await;
         }
-        session_caps(context, session.key.number).is_some_and(|known| known.interests.contains(node))
+        session_caps(context, session.key.number).is_some_and(|cached_caps| cached_caps.interests.contains(node))
     }
 
     /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has answered.
@@ -181,9 +181,9 @@ impl Capabilities {
         if before.is_some_and(|before| advertised_caps(session).is_none_or(|now| now.node == before.node)) {
             return;
         }
-        let before = before.map(|known| known.interests.clone()).unwrap_or_default();
-        if let Some(now) = self.resolve(context, session, before.clone(), listener.clone()).await {
-            listener.on_session_interests(context, session, now.difference(&before).collect()).await;
+        let before = before.map(|cached_caps| cached_caps.interests.clone()).unwrap_or_default();
+        if let Some(current_interests) = self.resolve(context, session, before.clone(), listener.clone()).await {
+            listener.on_session_interests(context, session, current_interests.difference(&before).collect()).await;
         }
     }
 
@@ -201,7 +201,7 @@ impl Capabilities {
             return None;
         };
         let found = self.find_interests(context, &advertised).await;
-        let known =
+        let cached_caps =
             SessionCaps { session: number, node: advertised.node.clone(), interests: found.clone().unwrap_or(before) };
         let is_found_or_requested = found.is_some() || {
             let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
@@ -209,7 +209,7 @@ impl Capabilities {
             context.count("caps", "queried", 1);
             context.request(IqType::Get, session.jid.clone().into(), &query, TIMEOUT, handler).is_ok()
         };
-        set_session_caps(context, number, is_found_or_requested.then_some(known));
+        set_session_caps(context, number, is_found_or_requested.then_some(cached_caps));
         found
     }
 
@@ -237,7 +237,7 @@ impl Capabilities {
         }
         let stored = context.store().data_with_prefix(&context.account.jid, KEY_PREFIX).await?;
         let mut changes: Vec<_> =
-            stored.into_iter().skip(STORED_MAX - 1).map(|(key, _)| Change::DataRemove { key }).collect();
+            stored.into_iter().skip(STORED_HASHES_MAX - 1).map(|(key, _)| Change::DataRemove { key }).collect();
         changes.push(Change::DataPut {
             key,
             value: interests.iter().flat_map(|node| [node, "\n"]).collect::<String>().into(),
@@ -264,8 +264,8 @@ impl Hook<IqResponse> for CapsQuery {
     async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
         let session = context.sessions().into_iter().find(|session| session.key.number == self.session);
         let before = session_caps(context, self.session)
-            .filter(|known| known.node == self.advertised.node)
-            .map(|known| known.interests.clone());
+            .filter(|cached_caps| cached_caps.node == self.advertised.node)
+            .map(|cached_caps| cached_caps.interests.clone());
         let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
         let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
         let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
@@ -303,6 +303,6 @@ impl Hook<IqResponse> for CapsQuery {
 pub(crate) fn interests_by_session(context: &Context<'_>) -> Vec<(Arc<Session>, Interests)> {
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     available
-        .filter_map(|session| session_caps(context, session.key.number).map(|known| (session, known.interests.clone())))
+        .filter_map(|session| session_caps(context, session.key.number).map(|cached_caps| (session, cached_caps.interests.clone())))
         .collect()
 }

@@ -154,7 +154,7 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
 }
 
 #[test]
-fn an_unarchived_message_flushes_nothing_past_an_undelivered_one() -> TestCaseResult {
+fn unarchived_message_does_not_flush_later_messages_before_an_undelivered_one() -> TestCaseResult {
     let send = |kind, to_resource| Step::Send { kind, to_resource };
     let (to_bare, to_full, unarchived) =
         (send(Kind::Archived, false), send(Kind::Archived, true), send(Kind::OfflineOnly, true));

@@ -10,7 +10,7 @@ use vesta_management::{Call, Declarations};
 use vesta_xmpp::{Element, ns};
 
 use crate::entity::attribute_or_empty;
-use crate::xep0060_pubsub::collection;
+use crate::xep0060_pubsub::item_collection;
 
 /// The nodes with OMEMO's device lists.
 const DEVICE_LISTS: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
@@ -49,7 +49,7 @@ async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<
     for list in DEVICE_LISTS {
         values.extend(
             call.database()
-                .items(&account, &collection(list), 0..=u64::MAX, 1)
+                .items(&account, &item_collection(list), 0..=u64::MAX, 1)
                 .await?
                 .into_iter()
                 .map(|(_, value)| ("OMEMO", "id", value)),
@@ -86,7 +86,7 @@ async fn node_names(call: &Call, account: &Account) -> Result<Vec<String>> {
 async fn nodes(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Node>> {
     let mut nodes = Vec::new();
     for node in node_names(&call, &account).await? {
-        let index = call.database().item_index(&account, &collection(&node)).await?;
+        let index = call.database().item_index(&account, &item_collection(&node)).await?;
         nodes.push(Node { node, published: index.len() as u64, size: index.iter().map(|item| item.bytes).sum() });
     }
     Ok(nodes.into_iter().collect())

@@ -230,10 +230,10 @@ impl Pep {
     ) -> Refusal {
         let is_open =
             node.and_then(|node| nodes.options(node)).is_some_and(|options| options.get("access_model") == "open");
-        let may_know = is_open || nodes.has_member(from);
+        let may_see_real_error = is_open || nodes.has_member(from);
         nodes.close(context);
         match context.presence_is_visible_to(from).await {
-            Ok(is_contact) if is_contact || may_know => refusal,
+            Ok(is_contact) if is_contact || may_see_real_error => refusal,
             Ok(_) => presence_subscription_required(),
             Err(error) => error.into(),
         }

@@ -83,7 +83,7 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
 }
 
 #[test]
-fn answer_that_does_not_match_its_hash_is_not_shared() {
+fn caps_answer_with_wrong_hash_is_not_cached_for_other_clients() {
     let world = world("");
     let ([juliet, romeo], [liar]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
@@ -108,7 +108,7 @@ fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
 }
 
 #[test]
-fn private_nodes_stay_private_and_open_ones_serve_strangers() {
+fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
     let world = world("");
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     advertise(&romeo, NICK, NICK);
@@ -257,7 +257,7 @@ fn bookmarks_are_converted_both_ways() {
 }
 
 #[test]
-fn photo_and_bookmarks_from_before_pep_appear_in_its_nodes() {
+fn legacy_photo_and_bookmarks_are_imported_into_pep() {
     let (old, new) = (world("pep.enabled = false"), world(""));
     let [before] = online_users(&old, ["juliet"]);
     assert_iq_response(&before, "set", "", CARD, OK);
@@ -320,7 +320,7 @@ fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
 }
 
 #[test]
-fn an_avatar_without_options_shows_in_rooms_and_not_to_other_strangers() {
+fn default_avatar_is_visible_in_rooms_but_not_to_other_strangers() {
     let world = world("");
     let ([juliet, stranger], room) = (online_users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
     let (id, card) = (publish_avatar(&juliet, b"abc"), "<vCard xmlns='vcard-temp'/>");

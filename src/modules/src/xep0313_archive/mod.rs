@@ -155,7 +155,7 @@ impl Archive {
     ) -> Result<bool, vesta_engine::StoreError> {
         match peer {
             Some(peer) if rules::is_archivable(stanza) => {
-                preferences::allow_archiving(context, self.default_policy(), peer).await
+                preferences::is_archiving_allowed(context, self.default_policy(), peer).await
             }
             _ => Ok(false),
         }

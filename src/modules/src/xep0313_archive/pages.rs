@@ -126,12 +126,12 @@ impl QueryHandler {
         let mut store_query = self.build_store_query(context, ids, query, &paging).await?;
         if let Some(text) = text {
             let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
-            let wider = StoredQuery {
+            let search_query = StoredQuery {
                 limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 },
                 ..store_query.clone()
             };
             let mut found =
-                context.store().log_search(owner, text, &wider).await?.ok_or(Condition::FeatureNotImplemented)?;
+                context.store().log_search(owner, text, &search_query).await?.ok_or(Condition::FeatureNotImplemented)?;
             found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
             store_query.ids = Some(found);
         }
@@ -172,9 +172,9 @@ impl QueryHandler {
         }
         let after_ids = [query.after_id.as_ref(), after];
         let before_ids = [query.before_id.as_ref(), before];
-        let named: Vec<_> = [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
+        let requested_ids: Vec<_> = [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
         let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
-        self.check_ids_exist(context, named.into_iter().filter(Option::is_some).map(id)).await?;
+        self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(id)).await?;
         Ok(StoredQuery {
             view: View::Archived,
             peer: query.with.clone(),
@@ -190,9 +190,9 @@ impl QueryHandler {
     async fn check_ids_exist(
         &self,
         context: &Context<'_>,
-        named: impl Iterator<Item = Option<StoredId>>,
+        requested_ids: impl Iterator<Item = Option<StoredId>>,
     ) -> Result<(), StanzaError> {
-        let ids: Option<BTreeSet<StoredId>> = named.collect();
+        let ids: Option<BTreeSet<StoredId>> = requested_ids.collect();
         let Some(ids) = ids else { return Err(Condition::ItemNotFound.into()) };
         if ids.is_empty() {
             return Ok(());
@@ -201,10 +201,10 @@ impl QueryHandler {
             let text = format!("more than {IDS_MAX} ids");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
-        let wanted = ids.len() as u64;
+        let expected_count = ids.len() as u64;
         let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..unfiltered_query() };
         match context.store().log_count(&context.account.jid, &query).await? {
-            found if found == wanted => Ok(()),
+            found if found == expected_count => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),
         }
     }
@@ -240,8 +240,8 @@ async fn newest_read_id(
         return Ok(None);
     }
     let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
-    let named = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
-    let query_start = named.chain(start).max();
+    let after_ids = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
+    let query_start = after_ids.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
     if let Some(from) = query_start.filter(|from| offline_count > 0 && session.reads_archive < Some(*from)) {
         let (after, before) = (session.reads_archive, Some(StoredId(from.0 + 1)));
@@ -296,9 +296,9 @@ async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(V
         bytes += message.stanza.len();
         bytes <= PAGE_BYTES_MAX
     };
-    let fitting = messages.iter().take(limit).take_while(fits).count();
+    let fitting_count = messages.iter().take(limit).take_while(fits).count();
     // A page has at least one message, however large that is.
-    let length = fitting.max(1).min(messages.len());
+    let length = fitting_count.max(1).min(messages.len());
     let complete = length == messages.len();
     messages.truncate(length);
     if backwards {

@@ -39,14 +39,14 @@ pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks)
 ///
 /// # Errors
 /// Fails if the preferences or the roster are not cached and cannot be read from the store.
-pub(super) async fn allow_archiving(
+pub(super) async fn is_archiving_allowed(
     context: &mut Context<'_>,
     default: Policy,
     peer: &Jid,
 ) -> Result<bool, StoreError> {
     load(context).await?;
     let preferences = cached(context);
-    let is_in = |list: &[Jid]| list.iter().any(|jid| covers(jid, peer));
+    let is_in = |list: &[Jid]| list.iter().any(|jid| matches_peer(jid, peer));
     if let Some(preferences) = preferences {
         // XEP-0441 §2: a JID that is in both lists is not archived.
         if is_in(&preferences.never) {
@@ -88,7 +88,7 @@ fn erase_request(stored: &Element, account: &BareJid) -> Option<Element> {
 }
 
 /// Whether a listed JID matches `peer`. A bare JID matches all of its resources.
-fn covers(listed: &Jid, peer: &Jid) -> bool {
+fn matches_peer(listed: &Jid, peer: &Jid) -> bool {
     if listed.is_full() { listed == peer } else { listed.as_str() == peer.bare_str() }
 }
 

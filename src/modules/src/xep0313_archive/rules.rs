@@ -25,7 +25,7 @@ const RULES: &[Rule] = &[
 /// Whether a message may be archived, judging by its type and the flags that the scanner has set.
 pub(super) fn is_archivable(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
-        && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, kept, _)| *kept)
+        && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, is_archived, _)| *is_archived)
 }
 
 #[cfg(test)]
@@ -59,10 +59,10 @@ mod tests {
 
     #[test]
     fn only_eligible_messages_are_archived() {
-        for (kind, content, kept) in CASES {
+        for (kind, content, is_archived) in CASES {
             let xml = format!("<message xmlns='jabber:client' type='{kind}'>{content}</message>");
             let stanza = Envelope::read_standalone(xml.as_bytes()).expect("the test's XML");
-            assert_eq!(is_archivable(&stanza), *kept, "{xml}");
+            assert_eq!(is_archivable(&stanza), *is_archived, "{xml}");
         }
     }
 }

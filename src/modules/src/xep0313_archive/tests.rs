@@ -31,7 +31,7 @@ fn stanza_id(by: &str, id: &str) -> String {
 }
 
 /// Romeo sends Juliet five messages, at 1, 2, 3, 4 and 5 seconds. All received stanzas are discarded.
-fn five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
+fn send_five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
     let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
     for number in 1..=5 {
         world.advance(1_000);
@@ -128,7 +128,7 @@ fn delivered_message_carries_the_recipients_archive_id() {
 #[test]
 fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
-    let (romeo, _juliet) = five_messages(&world);
+    let (romeo, _juliet) = send_five_messages(&world);
     world.store().take_calls();
     send_chat(&romeo, "juliet@example.com", "Hi");
     assert_eq!(world.store().take_calls(), ["submit", "submit"]);
@@ -138,7 +138,7 @@ fn message_between_online_users_costs_only_two_store_writes() {
 #[test]
 fn an_archive_is_read_page_by_page_in_both_directions() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     expect_page(&juliet, "", true, &[1, 2, 3, 4, 5]);
     expect_page(&juliet, &rsm_set("<max>2</max>"), false, &[1, 2]);
     expect_page(&juliet, &rsm_set(&format!("<max>2</max><after>{}</after>", archive_id_at(2_000))), false, &[3, 4]);
@@ -154,7 +154,7 @@ fn an_archive_is_read_page_by_page_in_both_directions() {
 #[test]
 fn query_filters_by_time_id_and_correspondent() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     let second = |second: u64| format!("1970-01-01T00:00:0{second}Z");
     expect_page(&juliet, &form(&[("start", &second(2)), ("end", &second(4))]), true, &[2, 3, 4]);
     expect_page(&juliet, &form(&[("start", "1969-12-31T23:59:59Z"), ("end", &second(1))]), true, &[1]);
@@ -183,7 +183,7 @@ fn query_filters_by_time_id_and_correspondent() {
 #[test]
 fn a_flipped_page_comes_newest_first() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     send_query(&juliet, &format!("{}<flip-page/>", rsm_set("<max>3</max><before/>")));
     [5, 4, 3].into_iter().for_each(|second| expect_result(&juliet, second));
     expect_fin(&juliet, false, &[3, 4, 5]);
@@ -193,7 +193,7 @@ fn a_flipped_page_comes_newest_first() {
 #[test]
 fn query_with_max_zero_returns_only_the_count() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     send_query(&juliet, &format!("{}{}", form(&[("after-id", &archive_id_at(2_000))]), rsm_set("<max>0</max>")));
     juliet.receives(&format!(
         "<iq type='result' id='q'><fin xmlns='urn:xmpp:mam:2'>{}</fin></iq>",
@@ -205,7 +205,7 @@ fn query_with_max_zero_returns_only_the_count() {
 #[test]
 fn a_page_is_no_larger_than_the_server_allows() {
     let world = world(Config { page_default: 2, page_max: 3, ..Config::default() });
-    let (romeo, juliet) = five_messages(&world);
+    let (romeo, juliet) = send_five_messages(&world);
     expect_page(&juliet, "", false, &[1, 2]);
     expect_page(&juliet, &rsm_set("<max>4294967295</max>"), false, &[1, 2, 3]);
     world.advance(1_000);
@@ -223,7 +223,7 @@ fn a_page_is_no_larger_than_the_server_allows() {
 #[test]
 fn invalid_queries_are_rejected_with_specific_errors() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     let unknown =
         ["nonsense", "0", "+1", "fffffffffffffffff", &archive_id_at(1_500), &archive_id_at(1_000).to_uppercase()];
     for id in unknown.into_iter().filter(|id| *id != self::archive_id_at(1_000)) {
@@ -259,7 +259,7 @@ fn invalid_queries_are_rejected_with_specific_errors() {
 #[test]
 fn other_users_archive_is_inaccessible() {
     let world = world(Config::default());
-    let (romeo, _) = five_messages(&world);
+    let (romeo, _) = send_five_messages(&world);
     let requests = [
         ("set", query("")),
         ("get", "<query xmlns='urn:xmpp:mam:2'/>".to_owned()),
@@ -301,7 +301,7 @@ fn metadata_has_first_and_last_message() {
         actor.receives(&format!("<iq type='result' id='m'><metadata xmlns='urn:xmpp:mam:2'>{ends}</metadata></iq>"));
     };
     metadata(&world.online("nurse@example.com/garden"), "");
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     metadata(
         &juliet,
         &format!(
@@ -406,7 +406,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
 #[test]
 fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
     let world = world(Config::default());
-    let (romeo, juliet) = five_messages(&world);
+    let (romeo, juliet) = send_five_messages(&world);
     world.store().set_unavailable(true);
     send_chat(&romeo, "juliet@example.com", "Hi");
     let error = |from: &str| {
@@ -598,7 +598,7 @@ fn new_leader_completes_delivery_of_an_already_stored_message() {
 #[test]
 fn plain_and_opaque_ids_page_through_one_archive() {
     let world = world(Config::default());
-    let (romeo, juliet) = five_messages(&world);
+    let (romeo, juliet) = send_five_messages(&world);
     world.use_opaque_ids();
     let opaque = ["6", "7"].map(|body| {
         send_chat(&romeo, JULIET, body);
@@ -621,7 +621,7 @@ fn plain_and_opaque_ids_page_through_one_archive() {
 #[test]
 fn an_empty_filter_field_filters_nothing() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     send_query(&juliet, &form(&[("with", ""), ("start", ""), ("ids", "")]));
     (1..=5).for_each(|second| expect_result(&juliet, second));
 }
@@ -630,7 +630,7 @@ fn an_empty_filter_field_filters_nothing() {
 #[test]
 fn undelivered_query_results_are_not_stored() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     send_query(&juliet, "");
     juliet.loses_connection();
     let juliet = world.online(JULIET);
@@ -641,7 +641,7 @@ fn undelivered_query_results_are_not_stored() {
 #[test]
 fn undelivered_query_results_are_not_rerouted() {
     let world = world(Config::default());
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     let laptop = world.online("juliet@example.com/laptop");
     send_query(&juliet, "");
     juliet.loses_connection();
@@ -687,7 +687,7 @@ fn retransmitted_message_is_stored_and_delivered_once() {
 #[test]
 fn messages_past_the_retention_period_are_pruned() {
     let world = world(Config { retention_days: 1, ..Config::default() });
-    let (_, juliet) = five_messages(&world);
+    let (_, juliet) = send_five_messages(&world);
     assert_eq!(world.prune("example.com", 100), 0);
     world.advance(DAY_MS - 2_000);
     assert_eq!(world.prune("example.com", 1), 1);
@@ -705,7 +705,7 @@ fn messages_past_the_retention_period_are_pruned() {
 #[test]
 fn a_removed_account_leaves_no_archive() {
     let world = world(Config::default());
-    five_messages(&world);
+    send_five_messages(&world);
     assert_eq!(world.administer("juliet@example.com", AdminCommand::Remove), Ok(()));
     let juliet = world.online(JULIET);
     expect_page(&juliet, "", true, &[]);
@@ -720,6 +720,6 @@ fn forged_stanza_id_is_stripped_at_the_edge() {
                   <origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     let mut stanza = Envelope::read_standalone(forged.as_bytes()).expect("XML");
     assert_eq!(stanza.strip_server_asserted(|by| by.domain() == "example.com").ok(), Some(1));
-    let left = String::from_utf8_lossy(&stanza.content).into_owned();
-    assert!(!left.contains("forged") && left.contains("theirs") && left.contains("o1"), "{left}");
+    let remaining_content = String::from_utf8_lossy(&stanza.content).into_owned();
+    assert!(!remaining_content.contains("forged") && remaining_content.contains("theirs") && remaining_content.contains("o1"), "{remaining_content}");
 }

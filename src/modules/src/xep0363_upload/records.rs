@@ -71,7 +71,7 @@ impl Record {
 
     /// T43: a slot is bound to its name, size and media type.
     fn check_upload(&self, request: &Element) -> Result<(), StanzaError> {
-        let essence = |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        let without_parameters = |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let refuse = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
         if request.attribute("name") != Some(&self.name) {
             return Err(Condition::ItemNotFound.into());
@@ -80,7 +80,7 @@ impl Record {
             return refuse(format!("The slot is for a file of {} bytes.", self.size));
         }
         match (&self.media_type, request.attribute("type")) {
-            (Some(wanted), Some(sent)) if essence(wanted) != essence(sent) => {
+            (Some(wanted), Some(sent)) if without_parameters(wanted) != without_parameters(sent) => {
                 refuse(format!("The slot is for a file of type {wanted}."))
             }
             _ => Ok(()),

@@ -28,7 +28,7 @@ pub const SPEC: Spec =
 /// The namespace of two administrative requests: `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter's account.
 pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
-const OLD_NAMESPACE: &str = "urn:xmpp:reporting:0";
+const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
 const KEY: &str = "reports";
 /// Maximum number of stored reports per reporter. The newest are kept.
 const REPORTS_MAX: usize = 50;
@@ -65,7 +65,7 @@ impl Module for SpamReports {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.server.feature(NAMESPACE).feature(OLD_NAMESPACE);
+        hooks.server.feature(NAMESPACE).feature(LEGACY_NAMESPACE);
         self.0.notify.iter().for_each(|account| hooks.privilege(account.0.clone(), Privilege::UserManager));
         hooks.admin(ADMINISTRATION, self);
     }
@@ -73,9 +73,9 @@ impl Module for SpamReports {
 
 /// Converts the report in an item of a block request to its stored form.
 fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
-    let report = item.child(NAMESPACE, "report").or_else(|| item.child(OLD_NAMESPACE, "report"))?;
+    let report = item.child(NAMESPACE, "report").or_else(|| item.child(LEGACY_NAMESPACE, "report"))?;
     let is_abuse = report.attribute("reason") == Some("urn:xmpp:reporting:abuse")
-        || report.child(OLD_NAMESPACE, "abuse").is_some();
+        || report.child(LEGACY_NAMESPACE, "abuse").is_some();
     let shorten = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect::<String>();
     let ids: Vec<_> = report
         .children()

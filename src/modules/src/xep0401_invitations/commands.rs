@@ -13,7 +13,7 @@ use vesta_management::types::{Address, Domain, Done, OneDomain, done};
 use vesta_management::{Call, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
-use super::tokens::{DeleteEnded, NAMESPACE, PREFIX, service_address};
+use super::tokens::{DeleteUnusable, NAMESPACE, PREFIX, service_address};
 use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::erasure::refers_to;
 
@@ -22,12 +22,12 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     let text = "Create invitation. It needs modules.invitations.accounts.";
     declarations.command("invite.create", "POST /invitations", UserManager, text, invite);
     declarations.command("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    declarations.job("invitations", Duration::from_secs(6 * 3600), delete_ended);
+    declarations.job("invitations", Duration::from_secs(6 * 3600), delete_unusable);
     declarations.personal_data.push(Box::new(AccountInvitations));
 }
 
-async fn delete_ended(call: Call, host: BareJid) -> Result<()> {
-    call.send(&call.service("invitations", host.as_str())?, DeleteEnded).await
+async fn delete_unusable(call: Call, host: BareJid) -> Result<()> {
+    call.send(&call.service("invitations", host.as_str())?, DeleteUnusable).await
 }
 
 struct AccountInvitations;

@@ -25,7 +25,7 @@ use vesta_xmpp::{Element, Jid, PresenceType, StanzaError, StanzaType, jid, ns};
 
 use crate::Account;
 use crate::entity::{hash_name, parse_boolean};
-use crate::xep0077_registration::{self, NewAccount};
+use crate::xep0077_registration::{self, NewAccountHandler};
 
 pub use tokens::{NAMESPACE, service_address};
 
@@ -95,7 +95,7 @@ impl Default for Config {
 /// The invitations module.
 pub struct Invitations {
     config: Config,
-    registration: NewAccount,
+    registration: NewAccountHandler,
     /// Whether people can also register without an invitation.
     is_registration_open: bool,
 }
@@ -165,7 +165,7 @@ impl Invitations {
         let is_registration_open = registration.enabled && registration.new_accounts;
         Self {
             config: config.clone(),
-            registration: NewAccount { instructions: registration.instructions.clone() },
+            registration: NewAccountHandler { instructions: registration.instructions.clone() },
             is_registration_open,
         }
     }
@@ -216,8 +216,8 @@ impl IqHandler for Invitations {
                 return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
             }
             (INVITE, _) => {
-                let registers = self.config.accounts == Accounts::Users || self.commands(context).len() > 1;
-                create.with("contact", "true").with_optional("account", flag(registers))
+                let allows_registration = self.config.accounts == Accounts::Users || self.commands(context).len() > 1;
+                create.with("contact", "true").with_optional("account", flag(allows_registration))
             }
             (_, None) => {
                 return Ok(Some(command.answer(command::Status::Executing, Some(account_form())).to_element()));

@@ -33,9 +33,9 @@ use crate::refusal::respond;
 /// | `forget` | `creator` | removes an account's invitations |
 pub const NAMESPACE: &str = "urn:vesta:invitations";
 pub(super) const PREFIX: &str = "invitation:";
-const OPEN_MAX: usize = 10_000;
+const OPEN_INVITATIONS_MAX: usize = 10_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
+const URI_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
 
 /// The address of a host's invitation service.
 pub fn service_address(host: &str) -> Option<BareJid> {
@@ -58,16 +58,16 @@ async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result
 
 /// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
 async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Element>, Vec<Element>), StoreError> {
-    let (mut usable, mut ended, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let (mut usable, mut unusable, mut issuers) = (Vec::new(), Vec::new(), BTreeMap::new());
     for invitation in load_all(context).await? {
         let is_valid =
             match issuers.entry(["issuer", "generation"].map(|it| invitation.attribute(it).map(str::to_owned))) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(new) => *new.insert(has_valid_issuer(context, &invitation).await?),
             };
-        if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut ended }.push(invitation);
+        if is_valid && is_unexpired(context, &invitation) { &mut usable } else { &mut unusable }.push(invitation);
     }
-    Ok((usable, ended))
+    Ok((usable, unusable))
 }
 
 fn key(invitation: &Element) -> String {
@@ -100,12 +100,12 @@ impl Invitations {
         let is_limited = creator.is_some_and(|creator| !self.is_administrator(creator));
         let refusal = if account.is_some() && self.config.accounts == Accounts::Nobody {
             Some("Invitations to register are disabled (modules.invitations.accounts).".to_owned())
-        } else if open.len() >= OPEN_MAX
+        } else if open.len() >= OPEN_INVITATIONS_MAX
             || (is_limited
                 && open.iter().filter(|it| it.attribute("creator") == creator).count() >= self.config.open_max)
         {
             Some(format!(
-                "Too many open invitations (at most {} per account and {OPEN_MAX} in total).",
+                "Too many open invitations (at most {} per account and {OPEN_INVITATIONS_MAX} in total).",
                 self.config.open_max
             ))
         } else {
@@ -120,13 +120,13 @@ impl Invitations {
         let uri = match (creator.filter(|_| request.attribute("register").is_none()), username) {
             (Some(creator), _) => format!(
                 "xmpp:{}?roster;preauth={token}{}",
-                utf8_percent_encode(creator, ESCAPED),
+                utf8_percent_encode(creator, URI_ESCAPE_SET),
                 if account.is_some() { ";ibr=y" } else { "" }
             ),
             (None, Some(name)) => {
-                format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(&format!("{name}@{host}"), ESCAPED))
+                format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(&format!("{name}@{host}"), URI_ESCAPE_SET))
             }
-            (None, None) => format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(host, ESCAPED)),
+            (None, None) => format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(host, URI_ESCAPE_SET)),
         };
         let invitation = Element::new(NAMESPACE, "invitation")
             .with("id", hash_name(&token))
@@ -161,7 +161,7 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
     let (username, claimed) =
         (request.attribute("username"), invitation.attribute("claimed").filter(|name| !name.is_empty()));
     let allows = |permission| invitation.attribute(permission).is_some();
-    let is_for_name =
+    let matches_username =
         [claimed, invitation.attribute("username")].into_iter().flatten().all(|name| Some(name) == username);
     let is_claimant =
         claimed.is_none_or(|name| request.attribute("by") == Some(&format!("{name}@{}", context.host.domain)));
@@ -173,7 +173,7 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
             remove(&invitation)
         }
         "revoke" => remove(&invitation),
-        verb @ ("claim" | "release") if allows("account") && is_for_name => {
+        verb @ ("claim" | "release") if allows("account") && matches_username => {
             invitation.set("claimed", username.filter(|_| verb == "claim").unwrap_or_default());
             put(&invitation)
         }
@@ -185,20 +185,20 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
 
 /// Deletes the invitations that can no longer be used.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(super) struct DeleteEnded;
+pub(super) struct DeleteUnusable;
 
-impl Request for DeleteEnded {
+impl Request for DeleteUnusable {
     const NAME: &'static str = "urn:vesta:invitations:delete-ended";
     type Response = ();
 }
 
 #[async_trait]
-impl Respond<DeleteEnded> for Invitations {
-    async fn respond(&self, context: &mut Context<'_>, _: DeleteEnded) -> vesta_management::Result<()> {
+impl Respond<DeleteUnusable> for Invitations {
+    async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusable) -> vesta_management::Result<()> {
         context.wait_for_fence().await?;
-        let (_, ended) = partition_usable(context).await?;
-        if !ended.is_empty() {
-            context.write(ended.iter().map(remove).collect()).await?;
+        let (_, unusable) = partition_usable(context).await?;
+        if !unusable.is_empty() {
+            context.write(unusable.iter().map(remove).collect()).await?;
         }
         Ok(())
     }
@@ -214,7 +214,7 @@ impl Service for Invitations {
         let request = request.payload_element().ok().flatten().filter(|_| is_service_itself(&context.account.jid));
         let request = request.ok_or(Condition::BadRequest)?;
         match request.namespace() {
-            DeleteEnded::NAME => return typed::answer::<DeleteEnded>(self, context, &request).await,
+            DeleteUnusable::NAME => return typed::answer::<DeleteUnusable>(self, context, &request).await,
             NAMESPACE => {}
             _ => return Err(Condition::BadRequest.into()),
         }

@@ -44,8 +44,8 @@ struct People {
 
 async fn query_items(call: &Call, room: &BareJid, filters: impl IntoIterator<Item = Item>) -> Result<Vec<Item>> {
     let mut items = Vec::new();
-    for wanted in filters {
-        let answer = send_to_room(call, room, false, admin::Query { items: vec![wanted] }.to_element()).await?;
+    for filter in filters {
+        let answer = send_to_room(call, room, false, admin::Query { items: vec![filter] }.to_element()).await?;
         items.extend(admin::Query::parse(&answer)?.items);
     }
     Ok(items)

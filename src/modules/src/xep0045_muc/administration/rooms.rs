@@ -193,10 +193,10 @@ async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: N
     if fields.configuration.persistent.replace(true) == Some(false) {
         return Err(invalid("a new room is empty, so it must be persistent"));
     }
-    let sets = |setting: &String, name| setting.trim_start_matches(FIELD_PREFIX).starts_with(name);
-    settings.retain(|setting| !sets(setting, "persistentroom="));
+    let is_setting = |setting: &String, name| setting.trim_start_matches(FIELD_PREFIX).starts_with(name);
+    settings.retain(|setting| !is_setting(setting, "persistentroom="));
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
-    fields.configuration.title.take_if(|_| settings.iter().any(|setting| sets(setting, "roomname=")));
+    fields.configuration.title.take_if(|_| settings.iter().any(|setting| is_setting(setting, "roomname=")));
     submit_configuration(&call, &room, build_form(&fields, Some(&owner), &settings)?).await?;
     if let Some(subject) = fields.subject.filter(|subject| !subject.is_empty())
         && let Err(error) = write_subject(&call, &room, subject).await

@@ -78,9 +78,9 @@ impl Room {
     /// own affiliation. The configured roles may also read the member list. In a non-anonymous room, members and occupants may read the
     /// lists of administrators and owners, and members may read the member list.
     pub(super) fn check_list_access(&self, requester: &Jid, list: Affiliation) -> Result<(), StanzaError> {
-        let by = self.affiliation(requester);
+        let requester_affiliation = self.affiliation(requester);
         let role = self.occupant(requester).map(|it| it.role);
-        let (is_member, is_non_anonymous) = (by >= Affiliation::Member, self.config.is_non_anonymous);
+        let (is_member, is_non_anonymous) = (requester_affiliation >= Affiliation::Member, self.config.is_non_anonymous);
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
@@ -89,7 +89,7 @@ impl Room {
             Affiliation::Owner | Affiliation::Admin => is_non_anonymous && (is_member || role.is_some()),
             Affiliation::None => return Err(Condition::BadRequest.into()),
         };
-        if may_read || (by >= Affiliation::Admin && by >= list) {
+        if may_read || (requester_affiliation >= Affiliation::Admin && requester_affiliation >= list) {
             return Ok(());
         }
         Err(Condition::Forbidden.into())
@@ -185,7 +185,7 @@ impl Room {
             affiliate.hats.clear();
             self.set_affiliation(account, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
         }
-        if self.creator.take_if(|maker| maker == account).is_some() {
+        if self.creator.take_if(|creator| creator == account).is_some() {
             self.store_config(&mut effects);
         }
         effects.write.push(store::Change::DataRemove { key: creator_key(account) });
@@ -194,7 +194,7 @@ impl Room {
 
     /// The change that `item` requests, if `requester` may make it.
     fn authorize_change(&self, requester: &Jid, item: &Item) -> Result<Change, StanzaError> {
-        let by = self.affiliation(requester);
+        let requester_affiliation = self.affiliation(requester);
         match (item.affiliation, item.role) {
             (None, Some(to)) => {
                 let nick = item.nick.as_deref().ok_or(Condition::BadRequest)?;
@@ -203,7 +203,7 @@ impl Room {
                 let role = self.occupant(requester).map_or(role_if_absent, |it| it.role);
                 let other = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
                 let target = (self.affiliation(&other.jid.clone().into()), other.role);
-                RoleChange { requester: (by, role), target, to }.check()?;
+                RoleChange { requester: (requester_affiliation, role), target, to }.check()?;
                 Ok(Change::Role { nick: nick.to_owned(), to })
             }
             (Some(to), None) => {
@@ -217,7 +217,7 @@ impl Room {
                 if person.local().is_none() && to > Affiliation::None {
                     return Err(StanzaError::new(Condition::NotAcceptable).with_text("a domain can only be banned"));
                 }
-                AffiliationChange { requester: by, target, to }.check()?;
+                AffiliationChange { requester: requester_affiliation, target, to }.check()?;
                 let nick = item.nick.clone().filter(|_| item.jid.is_some());
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
                     self.check_nick_available(nick, &person)?;
@@ -256,13 +256,13 @@ impl Room {
         reason: Option<String>,
         effects: &mut Effects,
     ) -> Option<Versions> {
-        let Affiliate { affiliation: from, nick: known, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
+        let Affiliate { affiliation: from, nick: old_nick, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
         let versions = self.list_version.record_change(person, from, to);
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
             // A banned user loses their reserved nick.
             Affiliation::Outcast => Affiliate { affiliation: to, nick: None, reason, hats },
-            _ => Affiliate { affiliation: to, nick: nick.or(known).filter(|nick| !nick.is_empty()), reason, hats },
+            _ => Affiliate { affiliation: to, nick: nick.or(old_nick).filter(|nick| !nick.is_empty()), reason, hats },
         };
         if affiliate != Affiliate::default() {
             self.affiliates.insert(person.clone(), affiliate);
@@ -300,9 +300,9 @@ impl Room {
     /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
     /// affiliation of its own.
     fn affiliation_applies_to(&self, occupant: &Occupant, person: &BareJid) -> bool {
-        let is_own = |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
-        let is_user = || person.local().is_none() && occupant.jid.domain() == person.as_str();
-        occupant.jid == *person || (is_user() && !is_own(occupant.jid.as_str()))
+        let has_own_affiliation = |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
+        let is_in_domain = || person.local().is_none() && occupant.jid.domain() == person.as_str();
+        occupant.jid == *person || (is_in_domain() && !has_own_affiliation(occupant.jid.as_str()))
     }
 
     /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7).

@@ -74,8 +74,8 @@ impl Room {
 
     fn broadcast_to_others(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
         let others = self.occupants().filter(|other| other.address != occupant.address);
-        let (seeing, not_seeing): (Vec<_>, Vec<_>) = others.partition(|other| self.sees_real_jids(other));
-        for (recipients, with_real_jid) in [(seeing, true), (not_seeing, false)] {
+        let (with_jid_access, without_jid_access): (Vec<_>, Vec<_>) = others.partition(|other| self.sees_real_jids(other));
+        for (recipients, with_real_jid) in [(with_jid_access, true), (without_jid_access, false)] {
             let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::addresses).collect();
             if !to.is_empty() {
                 let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, false));
@@ -162,13 +162,13 @@ impl Room {
     /// Broadcasts a sender's presence ahead of their message if some occupants have not received it yet.
     pub(super) fn announce_sender(&mut self, nick: &str, effects: &mut Effects) {
         let was_omitted = self.omitted_nicks.remove(nick);
-        let Some(speaker) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_announced) else { return };
-        let is_new = !std::mem::replace(&mut speaker.is_announced, true);
-        let speaker = speaker.clone();
+        let Some(sender) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_announced) else { return };
+        let is_new = !std::mem::replace(&mut sender.is_announced, true);
+        let sender = sender.clone();
         if is_new {
-            effects.put_records.push(speaker.record());
+            effects.put_records.push(sender.record());
         }
-        self.broadcast_presence(&speaker, &PresenceUpdate::available(&speaker), effects);
+        self.broadcast_presence(&sender, &PresenceUpdate::available(&sender), effects);
     }
 
     pub(super) fn sees_real_jids(&self, occupant: &Occupant) -> bool {

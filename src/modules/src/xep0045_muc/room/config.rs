@@ -256,8 +256,8 @@ impl Accessor {
                 }
             }
             Roles(roles) => {
-                let wanted = values.iter().map(|name| Role::from_name(name).filter(|role| *role != Role::None));
-                *roles(config) = wanted.collect::<Option<_>>()?;
+                let parsed_roles = values.iter().map(|name| Role::from_name(name).filter(|role| *role != Role::None));
+                *roles(config) = parsed_roles.collect::<Option<_>>()?;
             }
             AnyoneOrModerators(anyone) => {
                 *anyone(config) = match value {

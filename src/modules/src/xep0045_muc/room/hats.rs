@@ -99,11 +99,11 @@ impl Room {
         let items = match name {
             "list" => self.hats.keys().map(|uri| hat(uri)).collect(),
             "list-assigned" => {
-                let worn = |(jid, it): (&BareJid, &Affiliate)| {
+                let assigned = |(jid, it): (&BareJid, &Affiliate)| {
                     let row = |uri: &String| [vec![Field::new(JID_FIELD, [jid.as_str()])], hat(uri)].concat();
                     it.hats.iter().map(row).collect::<Vec<_>>()
                 };
-                self.affiliates.iter().flat_map(worn).collect()
+                self.affiliates.iter().flat_map(assigned).collect()
             }
             _ => return None,
         };
@@ -143,7 +143,7 @@ impl Room {
         }
         self.hats.insert(uri.to_owned(), hat);
         self.store_config(effects);
-        self.rebroadcast_presence(&self.wearers(uri), effects);
+        self.rebroadcast_presence(&self.users_with_hat(uri), effects);
         Ok(())
     }
 
@@ -155,7 +155,7 @@ impl Room {
             .filter(|uri| self.hats.contains_key(*uri))
             .ok_or(Condition::ItemNotFound)?;
         let people = match name {
-            "destroy" => self.wearers(uri),
+            "destroy" => self.users_with_hat(uri),
             _ => vec![
                 BareJid::parse(form.value(JID_FIELD).ok_or(Condition::BadRequest)?)
                     .map_err(|_| Condition::JidMalformed)?,
@@ -180,9 +180,9 @@ impl Room {
         Ok(())
     }
 
-    fn wearers(&self, uri: &str) -> Vec<BareJid> {
-        let wearers = self.affiliates.iter().filter(|(_, it)| it.hats.iter().any(|worn| worn == uri));
-        wearers.map(|(person, _)| person.clone()).collect()
+    fn users_with_hat(&self, uri: &str) -> Vec<BareJid> {
+        let users_with_hat = self.affiliates.iter().filter(|(_, it)| it.hats.iter().any(|assigned| assigned == uri));
+        users_with_hat.map(|(person, _)| person.clone()).collect()
     }
 
     /// Rebroadcasts the presence of those of `people` who are in the room, with their updated hats.
@@ -194,11 +194,11 @@ impl Room {
 
     /// The `<hats/>` element for a user's presence (XEP-0317 §3.1), or `None` if the user has no hats.
     pub(super) fn hats_of(&self, person: &BareJid) -> Option<Element> {
-        let worn = self.affiliates.get(person)?.hats.iter().filter_map(|uri| Some((uri, self.hats.get(uri)?)));
+        let assigned = self.affiliates.get(person)?.hats.iter().filter_map(|uri| Some((uri, self.hats.get(uri)?)));
         let hat = |(uri, Hat { title, hue }): (&String, &Hat)| {
             Element::new(ns::HATS, "hat").with("uri", uri).with("title", title).with_optional("hue", hue.as_deref())
         };
-        let hats = Element::new(ns::HATS, "hats").with_children(worn.map(hat));
+        let hats = Element::new(ns::HATS, "hats").with_children(assigned.map(hat));
         (!hats.nodes().is_empty()).then_some(hats)
     }
 }

@@ -79,7 +79,7 @@ impl History {
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
         let earliest = age.max(since).unwrap_or(0);
         let mut characters = request.max_characters;
-        let mut wanted = Vec::new();
+        let mut selected = Vec::new();
         // A joining user receives the subject separately.
         let stored = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
         for (at, message) in stored.take(limit).take_while(|(at, _)| at.0 >= earliest) {
@@ -93,10 +93,10 @@ impl History {
                     None => break,
                 }
             }
-            wanted.push(message);
+            selected.push(message);
         }
-        wanted.reverse();
-        wanted
+        selected.reverse();
+        selected
     }
 }
 

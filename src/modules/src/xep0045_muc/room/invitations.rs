@@ -91,9 +91,9 @@ impl Room {
     }
 
     /// §9.3: invites a new member of a members-only room who is not in the room.
-    pub(super) fn invite_member(&self, person: &BareJid, by: &Jid, effects: &mut Effects) {
+    pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
-            let from = self.occupant(by).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
+            let from = self.occupant(inviter).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
             effects.send_to(&person.clone().into(), self.invitation(&from, &Invitation::default()));
         }
     }

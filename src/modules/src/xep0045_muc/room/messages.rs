@@ -41,27 +41,27 @@ impl Room {
         stanza: &Envelope,
         now: Timestamp,
     ) -> Result<(AcceptedMessage, Effects), StanzaError> {
-        let speaker = self.sending_occupant(stanza)?.clone();
+        let sender = self.sending_occupant(stanza)?.clone();
         let mut effects = Effects::default();
         let is_subject = sets_subject(stanza);
         if is_subject {
-            self.check_subject(&speaker, stanza)?;
-        } else if !has_privilege(speaker.role, Privilege::Speak) {
+            self.check_subject(&sender, stanza)?;
+        } else if !has_privilege(sender.role, Privilege::Speak) {
             return Err(Condition::Forbidden.into());
         }
-        self.check_rate_limits(&speaker, stanza, now)?;
-        let mut message = relayed_message(&speaker, stanza)?;
-        if message.flags.has(Flags::DELAY) && self.affiliation(&speaker.jid.clone().into()) == Affiliation::Owner {
+        self.check_rate_limits(&sender, stanza, now)?;
+        let mut message = relayed_message(&sender, stanza)?;
+        if message.flags.has(Flags::DELAY) && self.affiliation(&sender.jid.clone().into()) == Affiliation::Owner {
             message = with_imported_delay(message, &self.jid);
         }
-        self.announce_sender(speaker.nick(), &mut effects);
+        self.announce_sender(sender.nick(), &mut effects);
         if is_subject {
             self.subject = Some(with_delay(&message, &self.jid, now));
             self.store_subject(&mut effects);
         }
         let is_stored = [Flags::BODY, Flags::SUBJECT, Flags::CONTENT].into_iter().any(|flag| stanza.flags.has(flag));
         let is_stored = is_stored && !stanza.flags.has(Flags::NO_STORE) && !stanza.flags.has(Flags::NO_PERMANENT_STORE);
-        let archived = self.with_author(&message, &speaker);
+        let archived = self.with_sender_real_jid(&message, &sender);
         Ok((AcceptedMessage { message, archived, to: self.all_sessions(), is_stored }, effects))
     }
 
@@ -81,12 +81,12 @@ impl Room {
     }
 
     /// XEP-0313 §6.1.2: the archived copy has the sender's real JID if the room was non-anonymous when the message was sent.
-    fn with_author(&self, message: &Envelope, speaker: &Occupant) -> Envelope {
+    fn with_sender_real_jid(&self, message: &Envelope, sender: &Occupant) -> Envelope {
         let mut archived = message.clone();
         if self.config.is_non_anonymous {
-            let jid = Jid::from(speaker.jid.clone());
+            let jid = Jid::from(sender.jid.clone());
             let affiliation = Some(self.affiliation(&jid));
-            let item = Item { affiliation, role: Some(speaker.role), jid: Some(jid), ..Item::default() };
+            let item = Item { affiliation, role: Some(sender.role), jid: Some(jid), ..Item::default() };
             archived.append(&User { items: vec![item], ..User::default() }.to_element());
         }
         archived
@@ -101,20 +101,20 @@ impl Room {
     }
 
     /// Applies the rate limits (T38) and slow mode. Administrators are exempt from slow mode (XEP-0500 §5).
-    fn check_rate_limits(&mut self, speaker: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
-        self.rate_limiter.check_size(&speaker.jid, stanza.size(), now)?;
-        self.rate_limiter.check_message(&speaker.jid, now)?;
-        let is_slow = self.config.slow_mode_s > 0 && stanza.flags.has(Flags::BODY);
-        if is_slow && self.affiliation(&speaker.jid.clone().into()) < Affiliation::Admin {
-            self.rate_limiter.check_slow_mode(&speaker.jid, self.config.slow_mode_s, now)?;
+    fn check_rate_limits(&mut self, sender: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
+        self.rate_limiter.check_size(&sender.jid, stanza.size(), now)?;
+        self.rate_limiter.check_message(&sender.jid, now)?;
+        let slow_mode_applies = self.config.slow_mode_s > 0 && stanza.flags.has(Flags::BODY);
+        if slow_mode_applies && self.affiliation(&sender.jid.clone().into()) < Affiliation::Admin {
+            self.rate_limiter.check_slow_mode(&sender.jid, self.config.slow_mode_s, now)?;
         }
         Ok(())
     }
 
     /// Checks that the occupant may change the subject (§8.1), and that the subject is not too large.
-    fn check_subject(&self, speaker: &Occupant, stanza: &Envelope) -> Result<(), StanzaError> {
-        let participant_may_change = self.config.participants_change_subject && speaker.role >= Role::Participant;
-        if !participant_may_change && !has_privilege(speaker.role, Privilege::ChangeSubject) {
+    fn check_subject(&self, sender: &Occupant, stanza: &Envelope) -> Result<(), StanzaError> {
+        let participant_may_change = self.config.participants_change_subject && sender.role >= Role::Participant;
+        if !participant_may_change && !has_privilege(sender.role, Privilege::ChangeSubject) {
             return Err(Condition::Forbidden.into());
         }
         if stanza.size() > SUBJECT_BYTES_MAX {
@@ -140,16 +140,16 @@ impl Room {
         let account = self.sending_occupant(stanza)?.jid.clone();
         self.rate_limiter.check_size(&account, stanza.size(), now)?;
         self.rate_limiter.check_private_message(&account, now)?;
-        let speaker = self.sending_occupant(stanza)?;
+        let sender = self.sending_occupant(stanza)?;
         if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
             return Err(Condition::BadRequest.into());
         }
         let recipient = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
         let required = self.config.private_messages_from;
-        if required == Role::None || speaker.role < required {
+        if required == Role::None || sender.role < required {
             return Err(Condition::Forbidden.into());
         }
-        let mut message = relayed_message(speaker, stanza)?;
+        let mut message = relayed_message(sender, stanza)?;
         message.append(&Element::new(ns::MUC_USER, "x"));
         message.flags.set(Flags::MUC_USER);
         // Each device gets a copy. The recipient's archive recognises them as one message by their origin id.
@@ -194,14 +194,14 @@ pub(super) fn sets_subject(message: &Envelope) -> bool {
 }
 
 /// A message as the room relays it: from the occupant JID, with the occupant id, and without the elements that only the room may add.
-fn relayed_message(speaker: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
+fn relayed_message(sender: &Occupant, stanza: &Envelope) -> Result<Envelope, StanzaError> {
     let refused = || StanzaError::new(Condition::BadRequest);
-    let mut message = stanza.clone().with_from(speaker.address.clone());
+    let mut message = stanza.clone().with_from(sender.address.clone());
     message.to = None;
-    let room = speaker.address.bare_str();
+    let room = sender.address.bare_str();
     message.strip_server_asserted(|by| by.bare_str() == room).map_err(|_| refused())?;
     let mut message = without_muc_user(message).ok_or_else(refused)?;
-    message.append(&occupant_id(&speaker.id));
+    message.append(&occupant_id(&sender.id));
     Ok(message)
 }
 

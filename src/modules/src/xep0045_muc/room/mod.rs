@@ -54,7 +54,7 @@ pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
-pub(super) use moderation::{FASTENING, MODERATION_0, Retraction, TOMBSTONES, corrections};
+pub(super) use moderation::{FASTENING, LEGACY_MODERATION, Retraction, TOMBSTONES, corrections};
 pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;
@@ -164,18 +164,18 @@ pub(super) struct Effects {
     /// stanzas again.
     pub(super) remove_records: Vec<RecordChange>,
     /// Whether the room is deleted afterwards: it was destroyed, or it is temporary and its last occupant has left.
-    pub(super) ends: bool,
+    pub(super) destroys_room: bool,
 }
 
 impl Effects {
     /// Appends the effects of the next operation.
     fn merge(mut self, next: Self) -> Self {
-        let Self { write, put_records, send, remove_records, ends } = next;
+        let Self { write, put_records, send, remove_records, destroys_room } = next;
         self.write.extend(write);
         self.put_records.extend(put_records);
         self.send.extend(send);
         self.remove_records.extend(remove_records);
-        self.ends |= ends;
+        self.destroys_room |= destroys_room;
         self
     }
 
@@ -252,11 +252,11 @@ impl Room {
         if self.is_administrator(user) {
             return Affiliation::Owner;
         }
-        let known = |name: &str| self.affiliates.get(name).map(|it| it.affiliation).unwrap_or_default();
-        match known(user.bare_str()) {
+        let stored_affiliation = |name: &str| self.affiliates.get(name).map(|it| it.affiliation).unwrap_or_default();
+        match stored_affiliation(user.bare_str()) {
             // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
             Affiliation::None => {
-                Some(known(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default()
+                Some(stored_affiliation(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default()
             }
             own => own,
         }
@@ -332,7 +332,7 @@ impl Room {
     }
 
     /// Whether the room is empty and temporary.
-    pub(super) fn is_abandoned(&self) -> bool {
+    pub(super) fn is_empty_and_temporary(&self) -> bool {
         self.occupants.is_empty() && !self.persists_when_empty()
     }
 

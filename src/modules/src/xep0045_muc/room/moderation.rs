@@ -16,8 +16,8 @@ use super::privileges::{Privilege, has_privilege};
 
 /// The namespaces of XEP-0425 version 0.2.
 pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
-pub(in super::super) const MODERATION_0: &str = "urn:xmpp:message-moderate:0";
-const RETRACTION_0: &str = "urn:xmpp:message-retract:0";
+pub(in super::super) const LEGACY_MODERATION: &str = "urn:xmpp:message-moderate:0";
+const LEGACY_RETRACTION: &str = "urn:xmpp:message-retract:0";
 /// The disco feature for tombstones in the archive (XEP-0424 §5).
 pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombstone";
 
@@ -51,7 +51,7 @@ impl Room {
         let moderator = moderator.ok_or(Condition::Forbidden)?;
         let (moderate, retraction) = match (request.namespace(), request.name()) {
             (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
-            (FASTENING, "apply-to") => (request.child(MODERATION_0, "moderate"), RETRACTION_0),
+            (FASTENING, "apply-to") => (request.child(LEGACY_MODERATION, "moderate"), LEGACY_RETRACTION),
             _ => (None, ""),
         };
         let moderate = moderate.filter(|it| it.child(retraction, "retract").is_some()).ok_or(Condition::BadRequest)?;
@@ -69,13 +69,13 @@ impl Room {
     /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
-        let old_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(RETRACTION_0, "retract").is_some());
-        let target = element.child(ns::RETRACTION, "retract").or_else(old_form)?.attribute("id")?;
+        let legacy_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(LEGACY_RETRACTION, "retract").is_some());
+        let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
         let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
         // Up to version 0.3, XEP-0424 names the message by its origin id.
-        let is_named = |it: &Element| author_of(it) == Some(&author) && sender_ids(it).any(|id| id == target);
-        let recent = || self.history.newest_archived(|it| it.to_element().is_ok_and(|it| is_named(&it)));
-        let message = old_form().and_then(|_| recent()).or_else(|| self.archive_ids.parse(&self.jid, target))?;
+        let is_target = |it: &Element| author_of(it) == Some(&author) && sender_ids(it).any(|id| id == target);
+        let recent = || self.history.newest_archived(|it| it.to_element().is_ok_and(|it| is_target(&it)));
+        let message = legacy_form().and_then(|_| recent()).or_else(|| self.archive_ids.parse(&self.jid, target))?;
         let id = stanza.id.as_deref().unwrap_or(target).into();
         Some(Retraction { message, id, author: Some(author), moderated: None, reason: None })
     }
@@ -129,8 +129,8 @@ impl Retraction {
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.id = Some(self.id.as_str().into());
         message.append(&retract);
-        let old_form = self.legacy_moderated(Element::new(RETRACTION_0, "retract"));
-        message.append(&Element::new(FASTENING, "apply-to").with("id", target).with_children(old_form));
+        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION, "retract"));
+        message.append(&Element::new(FASTENING, "apply-to").with("id", target).with_children(legacy_form));
         message.flags.set(Flags::CONTENT);
         message
     }
@@ -146,15 +146,15 @@ impl Retraction {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
-        let old_form = self.legacy_moderated(Element::new(RETRACTION_0, "retracted").with("stamp", stamp));
-        Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(old_form))
+        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION, "retracted").with("stamp", stamp));
+        Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(legacy_form))
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
     fn legacy_moderated(&self, action: Element) -> Option<Element> {
         let moderated = self.moderated.as_ref()?;
-        let reason = self.reason.as_ref().map(|reason| Element::new(MODERATION_0, "reason").with_text(reason));
-        Some(moderated.clone().with_namespace(MODERATION_0).with_child(action).with_children(reason))
+        let reason = self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION, "reason").with_text(reason));
+        Some(moderated.clone().with_namespace(LEGACY_MODERATION).with_child(action).with_children(reason))
     }
 
     /// Adds the moderator and the reason, if any, to `element`.

@@ -83,7 +83,7 @@ impl Room {
         if !was_locked && before != self.config {
             self.announce(self.config_change_statuses(&before), &mut effects);
         }
-        effects.ends = self.is_abandoned();
+        effects.destroys_room = self.is_empty_and_temporary();
         Ok(effects)
     }
 
@@ -98,15 +98,15 @@ impl Room {
         let mut changes = BTreeMap::new();
         for (name, _, affiliation) in AFFILIATION_FIELDS {
             let Some(field) = form.field(name) else { continue };
-            let wanted = field.values.iter().filter(|jid| !jid.is_empty()).map(|jid| BareJid::parse(jid));
-            let wanted: BTreeSet<_> = wanted.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
+            let requested = field.values.iter().filter(|jid| !jid.is_empty()).map(|jid| BareJid::parse(jid));
+            let requested: BTreeSet<_> = requested.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
             let has_affiliation =
                 |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
-            for person in self.affiliates.keys().filter(|person| has_affiliation(person) && !wanted.contains(*person)) {
+            for person in self.affiliates.keys().filter(|person| has_affiliation(person) && !requested.contains(*person)) {
                 changes.entry(person.clone()).or_insert(Affiliation::None);
             }
             changes.extend(
-                wanted.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)),
+                requested.into_iter().filter(|person| !has_affiliation(person)).map(|person| (person, affiliation)),
             );
         }
         let item =
@@ -149,7 +149,7 @@ impl Room {
             self.send_self_presence(&removed, &update, occupant.addresses().collect(), &mut effects);
             effects.remove_records.push(occupant.record_removal());
         }
-        effects.ends = true;
+        effects.destroys_room = true;
         effects
     }
 }

@@ -179,8 +179,8 @@ impl Room {
     /// merged.
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         let account = session.bare_str();
-        let moving = self.occupant(session).map_or(0, |it| it.sessions.len());
-        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving > SESSIONS_MAX;
+        let moving_sessions = self.occupant(session).map_or(0, |it| it.sessions.len());
+        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving_sessions > SESSIONS_MAX;
         if self.occupant_by_nick(nick).is_some_and(is_taken) || self.is_reserved_by_other(nick, account) {
             return Err(Condition::Conflict.into());
         }
@@ -242,18 +242,18 @@ impl Room {
         if is_last_session {
             self.broadcast_presence(&occupant, &update, &mut effects);
             effects.remove_records.push(occupant.record_removal());
-            effects.ends = self.is_abandoned();
+            effects.destroys_room = self.is_empty_and_temporary();
             return effects;
         }
         // Other sessions still share the nick, so only the leaving session gets the unavailable presence.
         let mut leaving = occupant.clone();
         leaving.sessions.retain(|it| it.jid == *session);
         self.send_self_presence(&leaving, &update, vec![session.clone()], &mut effects);
-        let was_shown = occupant.sessions.last().is_some_and(|last| last.jid == *session);
+        let was_broadcast_session = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
         effects.remove_records.push(occupant.record());
         self.put_occupant(occupant.clone());
-        if was_shown {
+        if was_broadcast_session {
             self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         }
         effects
@@ -264,7 +264,7 @@ impl Room {
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.
-    pub(in super::super) fn handle_repeated_leave(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
+    pub(in super::super) fn handle_retransmitted_leave(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let (address, affiliation) = (Jid::from(self.occupant_jid(nick)?), self.affiliation(session));
         let mut effects = Effects::default();
         let required = if self.config.is_members_only { Affiliation::Member } else { Affiliation::None };
@@ -285,7 +285,7 @@ impl Room {
         if let Some(occupant) = self.take_occupant(nick) {
             self.broadcast_presence(&occupant, update, effects);
             effects.remove_records.push(occupant.record_removal());
-            effects.ends = self.is_abandoned();
+            effects.destroys_room = self.is_empty_and_temporary();
         }
     }
 

@@ -15,8 +15,8 @@ use crate::xep0045_muc::Limits;
 const ACCOUNTS_MAX: usize = 32 * 1024;
 const MINUTE_US: u64 = 60_000_000;
 /// The burst allowance for all occupants' large messages together: 3 MiB, which fits into an outbox. The steady rate is 256 KiB per second.
-const LARGE_BURST_US: u64 = 12_000_000;
-const LARGE_US_PER_4_KIB: u64 = 1_000_000 / 64;
+const LARGE_MESSAGES_BURST_US: u64 = 12_000_000;
+const DRAIN_US_PER_4_KIB: u64 = 1_000_000 / 64;
 
 /// A room's rate limit state.
 #[derive(Debug)]
@@ -174,8 +174,8 @@ impl RateLimiter {
         if bytes < 4096 || self.limits.room_messages_per_minute == 0 {
             return Ok(());
         }
-        let cost_us = (bytes as u64 / 4096 * LARGE_US_PER_4_KIB).min(LARGE_BURST_US);
-        let is_admitted = self.large_messages.try_add(cost_us, LARGE_BURST_US, now);
+        let cost_us = (bytes as u64 / 4096 * DRAIN_US_PER_4_KIB).min(LARGE_MESSAGES_BURST_US);
+        let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_US, now);
         is_admitted
             .then_some(())
             .ok_or_else(|| rate_limit_error("Too many large messages in this room. Try again later.".into()))
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn large_messages_of_all_accounts_together_fit_into_an_outbox() {
+    fn large_message_burst_is_limited_across_accounts() {
         let mut limiter = limiter(Limits::default());
         let mut is_allowed = |number: usize, bytes| {
             let account = BareJid::parse(&format!("u{number}@example.com")).expect("a JID");
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn another_domain_gets_half_of_a_rooms_rate() {
+    fn remote_domain_is_limited_to_half_the_room_rate() {
         let mut limiter = limiter(Limits { room_messages_per_minute: 10, ..Limits::default() });
         let mut count =
             |domain| (0..20).filter(|at| is_message_allowed(&mut limiter, &format!("u{at}@{domain}"), 1_000)).count();

@@ -101,7 +101,7 @@ impl Room {
         newest: &[StoredMessage],
         environment: RoomEnvironment,
     ) -> Option<Self> {
-        let value = |wanted| data.iter().find(|(name, _)| name == wanted).map(|(_, value)| value);
+        let value = |key| data.iter().find(|(name, _)| name == key).map(|(_, value)| value);
         let stored = Element::parse(value(ROOM_KEY)?).ok()?;
         let config = Form::parse(stored.child(ns::DATA_FORMS, "x")?).ok()?;
         let config = RoomConfig::default().with_form(&config).ok()?;

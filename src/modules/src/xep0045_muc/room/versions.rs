@@ -82,8 +82,8 @@ impl Room {
             return None;
         }
         if self.check_list_access(session, Affiliation::Member).is_err() {
-            let question = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(session.clone());
-            let refusal = question.with_to(self.jid.clone()).error(&Condition::Forbidden.into())?;
+            let request = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(session.clone());
+            let refusal = request.with_to(self.jid.clone()).error(&Condition::Forbidden.into())?;
             return Some(Envelope { to: None, ..refusal });
         }
         let changed = known.since.as_deref().and_then(|since| self.list_version.changes_since(since));
@@ -100,11 +100,11 @@ impl Room {
         // were in no readable list are omitted (T35).
         let may_read =
             |affiliation| affiliation != Affiliation::None && self.check_list_access(session, affiliation).is_ok();
-        let seen = |(person, [was, is]): (BareJid, [Affiliation; 2])| match may_read(is) {
-            true => Some((person, is)),
-            false => may_read(was).then_some((person, Affiliation::None)),
+        let visible_change = |(person, [old, new]): (BareJid, [Affiliation; 2])| match may_read(new) {
+            true => Some((person, new)),
+            false => may_read(old).then_some((person, Affiliation::None)),
         };
-        let visible = changed.unwrap_or_else(all).into_iter().filter_map(seen);
+        let visible = changed.unwrap_or_else(all).into_iter().filter_map(visible_change);
         let user =
             User { versions: Some(Versions { since, until }), items: visible.map(item).collect(), ..User::default() };
         Some(self.message_from_room(MessageType::Normal, &user))

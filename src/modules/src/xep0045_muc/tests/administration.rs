@@ -38,7 +38,7 @@ fn server_admin_creates_and_destroys_a_room() {
 
 /// A kick by a server administrator names no occupant as the actor.
 #[test]
-fn an_administrator_removes_an_occupant() {
+fn server_admin_kicks_an_occupant() {
     let world = world();
     let (crone, [_hag]) = room_with_occupants(&world, &[], [HAG]);
     let kick = "<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='none'/></query>";

@@ -40,12 +40,12 @@ fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
     };
     send_groupchat(&crone, "Thrice");
     assert!(hag.takes().is_some_and(|expected| !String::from_utf8_lossy(&expected.content).contains("crone1")));
-    let told = archive();
-    assert!(told.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"), "{told}");
+    let archive_xml = archive();
+    assert!(archive_xml.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"), "{archive_xml}");
     configure(&crone, &[("whois", "moderators")]);
     world.forget_received();
-    let told = archive();
-    assert!(told.contains("Thrice") && !told.contains("crone1@example.com"), "{told}");
+    let archive_xml = archive();
+    assert!(archive_xml.contains("Thrice") && !archive_xml.contains("crone1@example.com"), "{archive_xml}");
 }
 
 /// XEP-0313: only users who may join the room may read its archive.

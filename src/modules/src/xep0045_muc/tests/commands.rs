@@ -16,7 +16,7 @@ fn world(creation: Creation) -> World {
     World::new(vec![Arc::new(rooms(&Config { creation, administrators, ..Config::default() }))])
 }
 
-fn ask(actor: &Actor<'_>, kind: &str, payload: &str) -> String {
+fn send_service_iq(actor: &Actor<'_>, kind: &str, payload: &str) -> String {
     actor.sends(&format!("<iq type='{kind}' id='q' to='{SERVICE}'>{payload}</iq>"));
     let answer = actor.takes().expect("an answer").to_element().expect("XML");
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
@@ -27,7 +27,7 @@ fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
     let fields: String = fields.iter().map(field).collect();
     let form = if fields.is_empty() { fields } else { format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>") };
     let command = format!("<command xmlns='http://jabber.org/protocol/commands' node='rooms:{name}'>{form}</command>");
-    ask(actor, "set", &command)
+    send_service_iq(actor, "set", &command)
 }
 
 #[test]
@@ -42,16 +42,16 @@ fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
         created.contains("id='q'") && created.contains("status='completed'") && created.contains(SERVICE),
         "{created}"
     );
-    let again = command(&nurse, "create", &fields);
-    assert!(again.contains("<conflict"), "{again}");
+    let duplicate = command(&nurse, "create", &fields);
+    assert!(duplicate.contains("<conflict"), "{duplicate}");
     let listed = command(&nurse, "list", &[]);
     assert!(listed.contains(&format!("<value>{ROOM}</value>")) && listed.contains("Heath"), "{listed}");
     let missing = command(&nurse, "destroy", &[("room", "heath@rooms.example.com")]);
     assert!(missing.contains("id='q'") && missing.contains("<item-not-found"), "{missing}");
     let elsewhere = command(&nurse, "destroy", &[("room", "crone1@example.com")]);
     assert!(elsewhere.contains("<item-not-found"), "{elsewhere}");
-    let ended = command(&nurse, "destroy", &[("room", ROOM), ("reason", "Macbeth doth come.")]);
-    assert!(ended.contains("status='completed'"), "{ended}");
+    let destroyed = command(&nurse, "destroy", &[("room", ROOM), ("reason", "Macbeth doth come.")]);
+    assert!(destroyed.contains("status='completed'"), "{destroyed}");
     let listed = command(&nurse, "list", &[]);
     assert!(!listed.contains(ROOM), "{listed}");
 }
@@ -62,8 +62,8 @@ fn ad_hoc_commands_are_restricted_to_server_admins() {
         "<query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/>";
     let world = world(Creation::Local);
     let (nurse, hag) = (world.online(NURSE), world.online(HAG.0));
-    assert_eq!(ask(&nurse, "get", COMMANDS).matches("<item ").count(), 3);
-    assert_eq!(ask(&hag, "get", COMMANDS).matches("<item ").count(), 0);
+    assert_eq!(send_service_iq(&nurse, "get", COMMANDS).matches("<item ").count(), 3);
+    assert_eq!(send_service_iq(&hag, "get", COMMANDS).matches("<item ").count(), 0);
     let refused = command(&hag, "destroy", &[("room", ROOM)]);
     assert!(refused.contains("<forbidden"), "{refused}");
 }
@@ -74,7 +74,7 @@ fn server_admin_has_owner_privileges_in_every_room() {
     let world = world(Creation::Local);
     let (crone, [_hag]) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "0")], [HAG]);
     let nurse = world.online(NURSE);
-    let items = ask(&nurse, "get", "<query xmlns='http://jabber.org/protocol/disco#items'/>");
+    let items = send_service_iq(&nurse, "get", "<query xmlns='http://jabber.org/protocol/disco#items'/>");
     assert!(items.contains(ROOM), "{items}");
     nurse.sends(&format!(
         "<iq type='set' id='k' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -93,6 +93,6 @@ fn server_admin_has_owner_privileges_in_every_room() {
     configure(&crone, &[("membersonly", "1")]);
     world.forget_received();
     join(&nurse, "nurse");
-    let seen = nurse.takes().expect("an occupant's presence").to_element().expect("XML");
-    assert_eq!(seen.attribute("type"), None, "{seen:?}");
+    let presence = nurse.takes().expect("an occupant's presence").to_element().expect("XML");
+    assert_eq!(presence.attribute("type"), None, "{presence:?}");
 }

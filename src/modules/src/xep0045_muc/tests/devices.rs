@@ -102,18 +102,18 @@ fn messages_subjects_and_bans_reach_both_devices_once() {
     for nick in ["kim", "kim2"] {
         let world = world();
         let (crone, devices) = room_with_two_devices(&world, &[], nick);
-        let each_gets_once =
+        let assert_each_receives_once =
             |text: &str| devices.iter().for_each(|it| assert_eq!(remaining_xml(it).matches(text).count(), 1, "{text}"));
         send_groupchat(&devices[0], "Hello");
-        each_gets_once("<body>Hello</body>");
+        assert_each_receives_once("<body>Hello</body>");
         crone.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>Fire</subject></message>"));
-        each_gets_once("<subject>Fire</subject>");
+        assert_each_receives_once("<subject>Fire</subject>");
         admin_change(&crone, &format!("affiliation='member' jid='{KIM}'"));
-        each_gets_once("code='110'");
+        assert_each_receives_once("code='110'");
         admin_change(&crone, &format!("affiliation='outcast' jid='{KIM}'"));
-        each_gets_once("code='110'");
+        assert_each_receives_once("code='110'");
         devices.iter().for_each(|device| send_groupchat(device, "Still here?"));
-        each_gets_once("not-acceptable");
+        assert_each_receives_once("not-acceptable");
     }
 }
 
@@ -129,7 +129,7 @@ fn a_kick_removes_the_devices_of_that_nickname() {
 }
 
 #[test]
-fn one_device_leaves_and_the_nickname_stays() {
+fn occupant_stays_when_one_of_its_devices_leaves() {
     let world = world();
     let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim");
     phone.sends(&format!("<presence type='unavailable' to='{ROOM}/kim'/>"));
@@ -150,15 +150,15 @@ fn a_nickname_change_moves_both_devices() {
 }
 
 #[test]
-fn a_vcard_comes_from_the_nickname_that_was_asked_to_the_device_that_asked() {
+fn vcard_response_comes_from_queried_nick_and_reaches_requesting_device() {
     let world = world();
     let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim2");
     let card = "<vCard xmlns='vcard-temp'><FN>Kim</FN></vCard>";
     phone.sends(&format!("<iq type='set' id='v'>{card}</iq>"));
     world.forget_received();
-    for (asker, nick) in [(&crone, "kim"), (&crone, "kim2"), (&laptop, "kim")] {
-        asker.sends(&format!("<iq type='get' id='v' to='{ROOM}/{nick}'><vCard xmlns='vcard-temp'/></iq>"));
-        asker.receives(&format!("<iq type='result' id='v' from='{ROOM}/{nick}'>{card}</iq>"));
+    for (requester, nick) in [(&crone, "kim"), (&crone, "kim2"), (&laptop, "kim")] {
+        requester.sends(&format!("<iq type='get' id='v' to='{ROOM}/{nick}'><vCard xmlns='vcard-temp'/></iq>"));
+        requester.receives(&format!("<iq type='result' id='v' from='{ROOM}/{nick}'>{card}</iq>"));
         world.nobody_receives_anything();
     }
 }
@@ -193,7 +193,7 @@ fn a_device_can_change_to_the_nickname_of_the_accounts_other_device() {
 }
 
 #[test]
-fn a_self_ping_to_a_room_that_does_not_exist_says_not_joined() {
+fn self_ping_to_missing_room_reports_not_joined() {
     let world = world();
     let kim = world.online("kim@example.com/phone");
     for (to, condition) in [(format!("{ROOM}/kim"), "<not-acceptable"), (ROOM.into(), "<item-not-found")] {

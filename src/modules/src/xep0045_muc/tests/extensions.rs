@@ -89,8 +89,8 @@ fn author_can_retract_own_message() {
         "<message type='groupchat' to='{ROOM}' id='r1'><origin-id xmlns='urn:xmpp:sid:0' id='o'/>\
          <retract xmlns='urn:xmpp:message-retract:1' id='{id}'/><body>I take it back</body></message>"
     );
-    for (witch, is_retracted) in [(&crone, false), (&hag, true)] {
-        witch.sends(&retract);
+    for (occupant, is_retracted) in [(&crone, false), (&hag, true)] {
+        occupant.sends(&retract);
         world.forget_received();
         assert_eq!(!query_archive(&crone).contains("Hecate"), is_retracted);
     }
@@ -119,7 +119,7 @@ fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
 }
 
 #[test]
-fn a_moderator_may_use_version_0_2() {
+fn moderation_request_of_xep0425_version_0_2_is_accepted() {
     let world = world();
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     send_groupchat(&hag, "free magic potions");
@@ -212,7 +212,7 @@ fn slow_mode_enforces_an_interval_between_messages() {
 
 /// T38: stanzas over the rate limit are refused, and do not reach the other occupants.
 #[test]
-fn a_flood_is_refused() {
+fn stanzas_over_the_rate_limit_are_refused() {
     let limits = Limits { messages_per_minute: 3, presences_per_minute: 4, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
@@ -232,21 +232,21 @@ fn oversized_room_data_is_rejected() {
     let long = "x".repeat(900);
     crone.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>{}</subject></message>", long.repeat(10)));
     assert!(next_xml(&crone).contains("policy-violation"));
-    let ask = |kind: &str, items: &str| {
+    let admin_query = |kind: &str, items: &str| {
         crone.sends(&format!(
             "<iq type='{kind}' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>{items}</query></iq>"
         ));
         remaining_xml(&crone)
     };
     let reason = format!("<item affiliation='outcast' jid='macbeth@example.com'><reason>{long}{long}</reason></item>");
-    assert!(ask("set", &reason).contains("policy-violation"));
+    assert!(admin_query("set", &reason).contains("policy-violation"));
     for part in 0..9 {
         let ban = |number: u32| format!("<item affiliation='outcast' jid='{part}-{number}-{long}@example.com'/>");
-        let banned = ask("set", &(0..450).map(ban).collect::<String>());
+        let banned = admin_query("set", &(0..450).map(ban).collect::<String>());
         assert!(!banned.contains("type='error'"));
     }
-    assert!(ask("get", "<item affiliation='outcast'/>").contains("policy-violation"));
-    assert!(ask("get", "<item affiliation='owner'/>").contains("crone1@example.com"), "the room still works");
+    assert!(admin_query("get", "<item affiliation='outcast'/>").contains("policy-violation"));
+    assert!(admin_query("get", "<item affiliation='owner'/>").contains("crone1@example.com"), "the room still works");
 }
 
 /// §10.1.1: destroyed rooms no longer count against the limit.

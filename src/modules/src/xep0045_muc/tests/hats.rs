@@ -58,8 +58,8 @@ fn hat_command_without_input_returns_its_form() {
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let begin =
         "<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:hats:commands:create' action='execute'/>";
-    for witch in [&crone, &hag] {
-        witch.sends(&format!("<iq type='set' id='h' to='{ROOM}'>{begin}</iq>"));
+    for occupant in [&crone, &hag] {
+        occupant.sends(&format!("<iq type='set' id='h' to='{ROOM}'>{begin}</iq>"));
     }
     let form = crone.takes().expect("an answer").to_element().expect("XML");
     let form = String::from_utf8_lossy(&form.to_bytes("")).into_owned();

@@ -59,7 +59,7 @@ fn invitee_gets_room_password_and_membership() {
 /// §7.8.2, §9.3: members may invite to a members-only room if its owner allows it. A domain cannot be made an admin.
 #[test]
 fn members_can_invite_to_members_only_room_if_allowed() {
-    let ask = |actor: &Actor<'_>, affiliation: &str, jid: &str| {
+    let set_affiliation = |actor: &Actor<'_>, affiliation: &str, jid: &str| {
         actor.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
              <item affiliation='{affiliation}' jid='{jid}'/></query></iq>"
@@ -68,7 +68,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
     for (may_invite, config) in [(false, &[][..]), (true, &[("allowinvites", "1")])] {
         let world = world();
         let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-        ask(&crone, "member", "hag66@example.com");
+        set_affiliation(&crone, "member", "hag66@example.com");
         configure(&crone, &[&[("membersonly", "1")], config].concat());
         let hecate = world.online("hecate@example.com/broom");
         world.forget_received();
@@ -80,7 +80,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
         join(&hecate, "hecate");
         assert_eq!(hecate.takes().is_some_and(|answer| !answer.kind.is_error()), may_invite);
         world.forget_received();
-        ask(&crone, "admin", "example.net");
+        set_affiliation(&crone, "admin", "example.net");
         assert!(crone.takes().is_some_and(|answer| answer.kind.is_error()), "a domain cannot be an administrator");
     }
 }

@@ -27,20 +27,20 @@ fn reading_affiliation_lists_requires_privileges() {
         (&[("whois", "anyone")],                           "none",        &["owner", "admin"]),
         (&[("whois", "anyone")],                           "outside",     &[]),
     ];
-    for (config, asker, allowed) in cases {
+    for (config, requester_kind, allowed) in cases {
         let world = world();
         let (crone, [hag]) = room_with_occupants(&world, config, [HAG]);
-        if matches!(asker, "admin" | "member") {
+        if matches!(requester_kind, "admin" | "member") {
             crone.sends(&format!(
                 "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
-                 <item affiliation='{asker}' jid='hag66@example.com'/></query></iq>"
+                 <item affiliation='{requester_kind}' jid='hag66@example.com'/></query></iq>"
             ));
             world.forget_received();
         }
-        let outside = world.online("hecate@example.com/broom");
-        let requester = match asker {
+        let outsider = world.online("hecate@example.com/broom");
+        let requester = match requester_kind {
             "owner" => &crone,
-            "outside" => &outside,
+            "outside" => &outsider,
             _ => &hag,
         };
         for list in ["owner", "admin", "member", "outcast"] {
@@ -48,7 +48,7 @@ fn reading_affiliation_lists_requires_privileges() {
                 "<iq type='get' id='l' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{list}'/></query></iq>"
             ));
             let may_read = requester.takes().is_some_and(|answer| !answer.kind.is_error());
-            assert_eq!(may_read, allowed.contains(&list), "{asker} reads the list {list} of {config:?}");
+            assert_eq!(may_read, allowed.contains(&list), "{requester_kind} reads the list {list} of {config:?}");
         }
     }
 }
@@ -103,8 +103,8 @@ fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();
     let (crone, []) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "1")], []);
     let hag = world.online(HAG.0);
-    for (witch, is_revealed) in [(crone, true), (hag, false)] {
-        let info = disco_query(&witch, ROOM, "info");
+    for (user, is_revealed) in [(crone, true), (hag, false)] {
+        let info = disco_query(&user, ROOM, "info");
         assert!(info.contains("muc_hidden"), "{info}");
         assert_eq!(
             info.contains("muc#roominfo_subject") && info.contains("muc#roominfo_occupants"),
@@ -125,7 +125,7 @@ pub(super) fn disco_query(actor: &Actor<'_>, address: &str, query: &str) -> Stri
 
 /// §9.1: a domain ban covers all the domain's users, except those with their own affiliation.
 #[test]
-fn a_whole_domain_is_banned() {
+fn domain_ban_applies_to_its_unaffiliated_users() {
     let world = world();
     let (crone, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
     let ban = |jid: &str| {
@@ -158,19 +158,19 @@ fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let limits = Limits { occupant_list_max: 2, ..Limits::default() };
     let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    let late = world.online("hecate@example.com/broom");
-    join(&late, "hecate");
-    assert_eq!(std::iter::from_fn(|| late.takes()).count(), 2 + 1 + 1, "two other occupants, self-presence, subject");
+    let late_joiner = world.online("hecate@example.com/broom");
+    join(&late_joiner, "hecate");
+    assert_eq!(std::iter::from_fn(|| late_joiner.takes()).count(), 2 + 1 + 1, "two other occupants, self-presence, subject");
     world.nobody_receives_anything();
-    send_groupchat(&late, "Have I not reason");
-    for witch in [&crone, &hag] {
-        let seen = [witch.takes(), witch.takes()].map(|it| it.and_then(|it| it.from).map(|from| from.to_string()));
+    send_groupchat(&late_joiner, "Have I not reason");
+    for user in [&crone, &hag] {
+        let seen = [user.takes(), user.takes()].map(|it| it.and_then(|it| it.from).map(|from| from.to_string()));
         assert_eq!(
             seen,
             [Some(format!("{ROOM}/hecate")), Some(format!("{ROOM}/hecate"))],
             "presence, then the message"
         );
-        witch.receives_nothing();
+        user.receives_nothing();
     }
     // A later joiner also gets the presence of two occupants, and that of the third when the third speaks.
     let macbeth = world.online("macbeth@example.com/heath");

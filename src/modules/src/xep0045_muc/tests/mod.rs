@@ -174,13 +174,13 @@ fn room_state_survives_a_leader_change() {
         &error("message", "", "<body>Harpier cries</body>", "auth", "forbidden").replace("<message", "<message id='1'"),
     );
     crone.sends(&format!("<message type='groupchat' id='2' to='{ROOM}'><body>Double</body></message>"));
-    for witch in [crone, hag, wise] {
-        let stanza = witch.takes().expect("a message");
+    for user in [crone, hag, wise] {
+        let stanza = user.takes().expect("a message");
         assert_eq!(stanza.id.as_deref(), Some("2"));
     }
-    let late = world.online("hecate@example.com/broom");
-    join(&late, "hecate");
-    let received: Vec<_> = std::iter::from_fn(|| late.takes()).collect();
+    let late_joiner = world.online("hecate@example.com/broom");
+    join(&late_joiner, "hecate");
+    let received: Vec<_> = std::iter::from_fn(|| late_joiner.takes()).collect();
     assert_eq!(received.len(), 3 + 1 + 2 + 1, "other occupants, self-presence, history, subject");
 }
 
@@ -208,14 +208,14 @@ fn locked_room_is_visible_only_to_its_owner() {
     let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online("hag66@example.com/pda"));
     join(&crone, "firstwitch");
     world.forget_received();
-    let question = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
-    let asked = [("message", "type='groupchat'", "<body>?</body>"), ("iq", "type='get'", question)];
-    for (name, attributes, content) in asked {
+    let disco_query = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+    let requests = [("message", "type='groupchat'", "<body>?</body>"), ("iq", "type='get'", disco_query)];
+    for (name, attributes, content) in requests {
         hag.sends(&format!("<{name} {attributes} id='1' to='{ROOM}'>{content}</{name}>"));
         let refused = error(name, "", content, "cancel", "item-not-found");
         hag.receives(&refused.replace(&format!("<{name} from"), &format!("<{name} id='1' from")));
     }
-    crone.sends(&format!("<iq type='get' id='1' to='{ROOM}'>{question}</iq>"));
+    crone.sends(&format!("<iq type='get' id='1' to='{ROOM}'>{disco_query}</iq>"));
     assert!(crone.takes().is_some_and(|answer| !answer.kind.is_error()));
     world.nobody_receives_anything();
 }
@@ -282,9 +282,9 @@ fn private_message_reaches_only_the_addressed_occupant() {
     wise.sends(&format!("<message type='chat' id='p' to='{ROOM}/nobody'><body>?</body></message>"));
     let answer = wise.takes().expect("an answer");
     assert!(answer.kind.is_error());
-    let outside = world.online("hecate@example.com/broom");
-    outside.sends(&format!("<message type='chat' id='p' to='{ROOM}/thirdwitch'><body>?</body></message>"));
-    outside.receives(
+    let outsider = world.online("hecate@example.com/broom");
+    outsider.sends(&format!("<message type='chat' id='p' to='{ROOM}/thirdwitch'><body>?</body></message>"));
+    outsider.receives(
         &error("message", "thirdwitch", "<body>?</body>", "modify", "not-acceptable")
             .replace("<message", "<message id='p'"),
     );
@@ -310,13 +310,13 @@ fn forged_room_elements_are_stripped_from_messages() {
 fn roles_follow_room_moderation_and_survive_affiliation_changes() {
     let world = world();
     let (crone, [hag, wise]) = room_with_occupants(&world, &[("moderatedroom", "1")], [HAG, WISE]);
-    let ask = |item: &str| {
+    let admin_change = |item: &str| {
         crone.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"
         ));
     };
-    ask("nick='secondwitch' role='moderator'");
-    ask("jid='wiccarocks@example.net' affiliation='member'");
+    admin_change("nick='secondwitch' role='moderator'");
+    admin_change("jid='wiccarocks@example.net' affiliation='member'");
     configure(&crone, &[("moderatedroom", "0")]);
     world.forget_received();
     send_groupchat(&hag, "At last!");
@@ -415,10 +415,10 @@ fn iqs_are_relayed_between_occupants() {
     hag.receives(&format!("<iq type='result' id='v' from='{ROOM}/secondwitch'/>"));
     // §6.6: non-occupants may not query occupants.
     let discovery = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
-    let outside = world.online("hecate@example.com/broom");
-    outside.sends(&format!("<iq type='get' id='d' to='{ROOM}/secondwitch'>{discovery}</iq>"));
+    let outsider = world.online("hecate@example.com/broom");
+    outsider.sends(&format!("<iq type='get' id='d' to='{ROOM}/secondwitch'>{discovery}</iq>"));
     let refused = error("iq", "secondwitch", discovery, "modify", "bad-request").replace("<iq", "<iq id='d'");
-    outside.receives(&refused);
+    outsider.receives(&refused);
     world.nobody_receives_anything();
 }
 
@@ -486,9 +486,9 @@ fn room_creation_follows_the_configured_policy() {
         (Creation::Nobody, "crone1@example.com/desktop", false),
     ] {
         let world = World::new(vec![Arc::new(rooms(&Config { creation, ..Config::default() }))]);
-        let witch = world.online(jid);
-        join(&witch, "witch");
-        let answer = witch.takes().expect("an answer");
+        let user = world.online(jid);
+        join(&user, "witch");
+        let answer = user.takes().expect("an answer");
         assert_eq!(!answer.kind.is_error(), is_allowed, "{creation:?} {jid}");
     }
 }

@@ -72,16 +72,16 @@ fn private_messages_are_restricted_by_sender_role() {
 /// §6.4: the room's disco#info response to any requester.
 #[test]
 fn room_disco_info_reflects_its_configuration() {
-    let described = [
+    let fields = [
         ("roomname", "A Dark Cave"),
         ("roomdesc", "The place for all good witches!"),
         ("lang", "en-scotland"),
         ("pubsub", "xmpp:pubsub.example.com?;node=coven"),
     ];
     let world = world();
-    let (_, []) = room_with_occupants(&world, &[&described[..], &[("whois", "anyone")]].concat(), []);
+    let (_, []) = room_with_occupants(&world, &[&fields[..], &[("whois", "anyone")]].concat(), []);
     let info = disco_query(&world.online(HAG.0), ROOM, "info");
-    for (_, value) in described {
+    for (_, value) in fields {
         assert!(info.contains(value), "{value} is not in {info}");
     }
     // Contact addresses are listed only if the owners' JIDs are visible to everybody.

@@ -59,10 +59,10 @@ fn nick_change_is_broadcast_to_all_occupants() {
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     hag.sends(&format!("<presence to='{ROOM}/oldhag'/>"));
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
-    for (witch, own) in [(crone, &[][..]), (hag, &[110][..])] {
+    for (occupant, own) in [(crone, &[][..]), (hag, &[110][..])] {
         let codes = [own, &[303]].concat();
-        witch.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &codes));
-        witch.receives(&available_presence("oldhag", item, own));
+        occupant.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &codes));
+        occupant.receives(&available_presence("oldhag", item, own));
     }
     hag.sends(&format!("<presence to='{ROOM}/firstwitch'/>"));
     hag.receives(&error("presence", "firstwitch", "", "cancel", "conflict"));
@@ -94,25 +94,25 @@ fn occupant_can_probe_another_occupants_presence() {
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch'><show>away</show></presence>"));
     world.forget_received();
-    let ask = |actor: &Actor<'_>, target: &str| actor.sends(&format!("<presence type='probe' to='{target}'/>"));
-    ask(&hag, &format!("{ROOM}/firstwitch"));
+    let probe = |actor: &Actor<'_>, target: &str| actor.sends(&format!("<presence type='probe' to='{target}'/>"));
+    probe(&hag, &format!("{ROOM}/firstwitch"));
     let away = "<show>away</show></presence>";
     hag.receives(
         &available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]).replace("</presence>", away),
     );
-    ask(&hag, &format!("{ROOM}/thirdwitch"));
+    probe(&hag, &format!("{ROOM}/thirdwitch"));
     hag.receives(&available_presence(
         "thirdwitch",
         "affiliation='none' jid='hag66@example.com/pda' role='participant'",
         &[110],
     ));
-    ask(&hag, &format!("{ROOM}/secondwitch"));
+    probe(&hag, &format!("{ROOM}/secondwitch"));
     hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]).replace(OCCUPANT_ID, ""));
     // A non-occupant is told that it is not in the room, also if the room no longer exists.
-    let outside = world.online("hecate@example.com/broom");
+    let outsider = world.online("hecate@example.com/broom");
     for target in [ROOM, "heath@rooms.example.com"].map(|room| format!("{room}/firstwitch")) {
-        ask(&outside, &target);
-        outside.receives(&format!(
+        probe(&outsider, &target);
+        outsider.receives(&format!(
             "<presence from='{target}' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
              <item affiliation='none' role='none'><reason>You are not in the room.</reason></item>\
              <status code='110'/><status code='307'/><status code='333'/></x></presence>"
@@ -149,15 +149,15 @@ fn leave_or_disconnect_broadcasts_unavailable_presence() {
 
 /// XEP-0410: a client checks whether it is still an occupant.
 #[test]
-fn an_occupant_pings_itself() {
+fn self_ping_succeeds_only_for_an_occupant() {
     let world = world();
     let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let ping = format!("<iq type='get' id='s' to='{ROOM}/thirdwitch'><ping xmlns='urn:xmpp:ping'/></iq>");
     hag.sends(&ping);
     hag.receives(&format!("<iq type='result' id='s' from='{ROOM}/thirdwitch'/>"));
-    let outside = world.online("hecate@example.com/broom");
-    outside.sends(&ping);
-    outside.receives(
+    let outsider = world.online("hecate@example.com/broom");
+    outsider.sends(&ping);
+    outsider.receives(
         &error("iq", "thirdwitch", "<ping xmlns='urn:xmpp:ping'/>", "cancel", "not-acceptable")
             .replace("<iq", "<iq id='s'"),
     );
@@ -172,9 +172,9 @@ fn two_clients_of_one_account_share_a_nick() {
     join(&phone, "thirdwitch");
     world.forget_received();
     send_groupchat(&phone, "Hail");
-    for witch in [crone, hag, phone] {
-        assert!(witch.takes().is_some());
-        witch.receives_nothing();
+    for occupant in [crone, hag, phone] {
+        assert!(occupant.takes().is_some());
+        occupant.receives_nothing();
     }
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
     hag.takes();
@@ -205,7 +205,7 @@ fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
 /// P5: the leader that committed an occupant's exit may have failed before broadcasting it.
 #[test]
 fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
-    let absent = |codes: &[u16]| {
+    let leave_presence = |codes: &[u16]| {
         unavailable_presence("thirdwitch", "affiliation='none' role='none'", codes).replace(OCCUPANT_ID, "")
     };
     let leave = format!("<presence type='unavailable' to='{ROOM}/thirdwitch'/>");
@@ -216,9 +216,9 @@ fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
         hag.sends(&leave);
         world.nobody_receives_anything();
         hag.sends_again(&leave);
-        hag.receives(&absent(&[110]));
+        hag.receives(&leave_presence(&[110]));
         if is_broadcast {
-            crone.receives(&absent(&[]));
+            crone.receives(&leave_presence(&[]));
         }
         world.nobody_receives_anything();
     }

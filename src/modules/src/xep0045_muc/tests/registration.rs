@@ -85,9 +85,9 @@ fn admins_assign_and_release_reserved_nicks() {
 fn member_can_query_and_cancel_registration() {
     let world = world();
     let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    let question = format!("<iq type='get' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'/></iq>");
+    let query = format!("<iq type='get' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'/></iq>");
     let assert_registration = |expected: &str| {
-        hag.sends(&question);
+        hag.sends(&query);
         let answer = hag.takes().expect("an answer").to_element().expect("XML");
         let answer = String::from_utf8_lossy(&answer.to_bytes("")).into_owned();
         assert!(answer.contains("muc#register_roomnick"), "{answer}");

@@ -29,7 +29,7 @@ fn assert_has_no_access(world: &World, account: &str) {
 }
 
 #[test]
-fn the_next_owner_of_a_name_does_not_own_its_rooms() {
+fn reregistered_account_does_not_inherit_room_ownership() {
     let world = world();
     let (crone, []) = room_with_occupants(&world, &MEMBERS_ONLY, []);
     send_groupchat(&crone, "secret");
@@ -44,7 +44,7 @@ fn the_next_owner_of_a_name_does_not_own_its_rooms() {
 }
 
 #[test]
-fn a_reserved_nickname_is_released_and_a_ban_stays() {
+fn account_removal_releases_its_reserved_nickname_and_keeps_its_ban() {
     let world = world();
     room_with_occupants(&world, &MEMBERS_ONLY, []);
     for (account, item) in
