@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn after_the_last_attempt_there_is_no_pause() {
+    fn pause_returns_none_once_attempts_are_exhausted() {
         let backoff = Backoff { attempts_max: Some(2), ..Backoff::default() };
         assert!(backoff.pause(1, 0).is_some());
         assert_eq!(backoff.pause(2, 0), None);

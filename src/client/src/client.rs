@@ -93,7 +93,7 @@ impl Client {
             answers_tx,
             answers_rx,
             events,
-            undelivered: VecDeque::new(),
+            buffered_events: VecDeque::new(),
             session,
             closing: closing.clone(),
         };

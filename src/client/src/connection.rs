@@ -67,7 +67,7 @@ pub(crate) struct Connection {
     pub answers_rx: mpsc::Receiver<Box<Envelope>>,
     pub events: mpsc::Sender<Box<Event>>,
     /// Events that do not fit into the channel yet.
-    pub undelivered: VecDeque<Event>,
+    pub buffered_events: VecDeque<Event>,
     pub session: watch::Sender<Option<Arc<SessionInfo>>>,
     /// Stream management state, including the unacknowledged stanzas.
     pub management: StreamManagement,
@@ -86,13 +86,13 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Runs until the client is closed or gives up reconnecting.
-    pub(crate) async fn run(mut self, mut stream: Stream, mut beginning: SessionStart, mut own: FullJid) {
+    pub(crate) async fn run(mut self, mut stream: Stream, mut session_start: SessionStart, mut own_jid: FullJid) {
         let end = loop {
-            if let SessionStart::Bound(established, _) = &beginning {
-                own = established.jid.clone();
+            if let SessionStart::Bound(established, _) = &session_start {
+                own_jid = established.jid.clone();
             }
             let endpoint = stream.endpoint().cloned();
-            let error = match Session::new(&mut self, stream, own.clone()).run(beginning).await {
+            let error = match Session::new(&mut self, stream, own_jid.clone()).run(session_start).await {
                 ConnectionEnd::ClosedByApplication => break ConnectionEnd::ClosedByApplication,
                 ConnectionEnd::Lost(error) => error,
             };
@@ -103,7 +103,7 @@ impl Connection {
             }
             let unresponsive = endpoint.filter(|_| matches!(error, Error::TimedOut(_)));
             match self.reconnect(error, unresponsive).await {
-                Ok(reconnected) => (stream, beginning) = reconnected,
+                Ok(reconnected) => (stream, session_start) = reconnected,
                 Err(end) => break end,
             }
         };
@@ -124,7 +124,7 @@ impl Connection {
         unresponsive: Option<Endpoint>,
     ) -> Result<(Stream, SessionStart), ConnectionEnd> {
         if self.config.reconnect.is_some() && error.is_transient() {
-            self.undelivered.push_back(Event::Disconnected(error.clone()));
+            self.buffered_events.push_back(Event::Disconnected(error.clone()));
         }
         let mut attempt = 0;
         loop {
@@ -156,7 +156,7 @@ impl Connection {
         loop {
             tokio::select! {
                 outcome = &mut connecting => return Some(outcome),
-                () = Self::wait_for_capacity(&self.events), if !self.undelivered.is_empty() => self.flush_events(),
+                () = Self::wait_for_capacity(&self.events), if !self.buffered_events.is_empty() => self.flush_events(),
                 () = self.events.closed() => return None,
                 () = self.closing.cancelled() => return None,
             }
@@ -171,7 +171,7 @@ impl Connection {
     /// Moves buffered events into the channel until it is full.
     pub(crate) fn flush_events(&mut self) {
         while let Ok(permit) = self.events.try_reserve() {
-            match self.undelivered.pop_front() {
+            match self.buffered_events.pop_front() {
                 Some(event) => permit.send(Box::new(event)),
                 None => return,
             }
@@ -188,14 +188,14 @@ impl Connection {
             }
         }
         match end {
-            ConnectionEnd::Lost(reason) => self.undelivered.push_back(Event::Ended { reason, unacknowledged }),
+            ConnectionEnd::Lost(reason) => self.buffered_events.push_back(Event::Ended { reason, unacknowledged }),
             ConnectionEnd::ClosedByApplication if unacknowledged.is_empty() => {}
             ConnectionEnd::ClosedByApplication => {
-                self.undelivered.push_back(Event::Ended { reason: Error::Closed, unacknowledged })
+                self.buffered_events.push_back(Event::Ended { reason: Error::Closed, unacknowledged })
             }
         }
         self.flush_events();
-        while let Some(event) = self.undelivered.pop_front() {
+        while let Some(event) = self.buffered_events.pop_front() {
             tokio::select! {
                 outcome = self.events.send(Box::new(event)) => if outcome.is_err() { return },
                 () = self.closing.cancelled() => return,

@@ -18,14 +18,14 @@ const SERVICES_MAX: usize = 64;
 #[derive(Default)]
 pub(crate) struct State {
     /// The client's own disco info and its capabilities hash. If `None`, the application answers disco requests itself.
-    own: Option<(Info, String)>,
+    own_info: Option<(Info, String)>,
     /// The verified disco info of other clients, by capabilities hash.
     cached: HashMap<String, Info>,
 }
 
 impl State {
     pub(crate) fn answer(&self, request: &Envelope) -> Option<Envelope> {
-        let (info, hash) = self.own.as_ref()?;
+        let (info, hash) = self.own_info.as_ref()?;
         match request.payload_element().ok()??.attribute("node") {
             Some(node) if node.starts_with(NODE) && !node.ends_with(hash) => {
                 request.error(&Condition::ItemNotFound.into())
@@ -37,7 +37,7 @@ impl State {
 
     pub(crate) fn add_caps(&self, presence: &mut Envelope) {
         if let Some((_, hash)) =
-            self.own.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
+            self.own_info.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
         {
             presence.append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", NODE).with("ver", hash));
         }
@@ -45,7 +45,7 @@ impl State {
 
     fn update_own_info(&mut self, change: impl FnOnce(&mut Info)) {
         let features = [ns::DISCO_INFO, ns::CAPS, ns::PING].map(str::to_owned).into();
-        let mut info = self.own.take().map_or_else(
+        let mut info = self.own_info.take().map_or_else(
             || Info { identities: vec![Identity::new("client", "bot")], features, ..Info::default() },
             |it| it.0,
         );
@@ -53,7 +53,7 @@ impl State {
         info.features.sort();
         info.features.dedup();
         let hash = verification_hash(&info);
-        self.own = Some((info, hash));
+        self.own_info = Some((info, hash));
     }
 }
 

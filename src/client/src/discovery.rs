@@ -37,12 +37,12 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     let failed = |reason: String| Error::Lookup { domain: domain.clone(), reason };
     let resolver = TokioResolver::builder_tokio().and_then(|builder| builder.build());
     let resolver = resolver.map_err(|error| failed(error.to_string()))?;
-    let (direct, start) = tokio::join!(
+    let (direct, starttls) = tokio::join!(
         look_up(&resolver, &domain, "_xmpps-client._tcp", Security::DirectTls),
         look_up(&resolver, &domain, "_xmpp-client._tcp", Security::StartTls),
     );
     let mut records = direct;
-    records.extend(start);
+    records.extend(starttls);
     if records.is_empty() {
         return Ok(fallback());
     }
@@ -105,11 +105,11 @@ async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security
 fn order_records(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
     let mut endpoints = Vec::with_capacity(records.len());
     while let Some(priority) = records.iter().map(|record| record.priority).min() {
-        let (mut equal, rest): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| it.priority == priority);
+        let (mut same_priority, rest): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| it.priority == priority);
         records = rest;
-        while !equal.is_empty() {
-            let at = pick_by_weight(&equal, random());
-            endpoints.push(equal.swap_remove(at).endpoint);
+        while !same_priority.is_empty() {
+            let at = pick_by_weight(&same_priority, random());
+            endpoints.push(same_priority.swap_remove(at).endpoint);
         }
     }
     endpoints
@@ -149,11 +149,11 @@ mod tests {
 
     #[test]
     fn equal_priority_srv_records_are_picked_randomly_by_weight() {
-        let equals = || vec![record(1, 0, "none"), record(1, 10, "light"), record(1, 90, "heavy")];
-        assert_eq!(hosts(equals(), 9)[0], "light");
-        assert_eq!(hosts(equals(), 10)[0], "heavy");
-        assert_eq!(hosts(equals(), 99)[0], "heavy");
-        assert_eq!(hosts(equals(), 0).last().map(String::as_str), Some("none"));
+        let same_priority = || vec![record(1, 0, "none"), record(1, 10, "light"), record(1, 90, "heavy")];
+        assert_eq!(hosts(same_priority(), 9)[0], "light");
+        assert_eq!(hosts(same_priority(), 10)[0], "heavy");
+        assert_eq!(hosts(same_priority(), 99)[0], "heavy");
+        assert_eq!(hosts(same_priority(), 0).last().map(String::as_str), Some("none"));
     }
 
     #[test]
@@ -164,12 +164,12 @@ mod tests {
 
     #[test]
     fn xep_0198_location_is_parsed_into_host_and_port() {
-        let named = |location| parse_location(location, Security::StartTls).map(|it| (it.host, it.port));
-        assert_eq!(named("b.example.org:5269"), Some(("b.example.org".into(), 5269)));
-        assert_eq!(named("b.example.org"), Some(("b.example.org".into(), 5222)));
-        assert_eq!(named("[2001:41D0:1:A49b::1]:9222"), Some(("2001:41D0:1:A49b::1".into(), 9222)));
-        assert_eq!(named("2001:41D0:1:A49b::1"), Some(("2001:41D0:1:A49b::1".into(), 5222)));
-        assert_eq!(named("b.example.org:xmpp"), None);
-        assert_eq!(named(""), None);
+        let host_and_port = |location| parse_location(location, Security::StartTls).map(|it| (it.host, it.port));
+        assert_eq!(host_and_port("b.example.org:5269"), Some(("b.example.org".into(), 5269)));
+        assert_eq!(host_and_port("b.example.org"), Some(("b.example.org".into(), 5222)));
+        assert_eq!(host_and_port("[2001:41D0:1:A49b::1]:9222"), Some(("2001:41D0:1:A49b::1".into(), 9222)));
+        assert_eq!(host_and_port("2001:41D0:1:A49b::1"), Some(("2001:41D0:1:A49b::1".into(), 5222)));
+        assert_eq!(host_and_port("b.example.org:xmpp"), None);
+        assert_eq!(host_and_port(""), None);
     }
 }

@@ -132,7 +132,7 @@ impl Registry {
     pub(crate) fn dispatch_request(&self, request: IqRequest) -> Option<IqRequest> {
         self.callbacks().iter().flat_map(|all| all.iter().rev()).try_fold(request, |request, (_, callback)| {
             match callback {
-                Callback::Intercept(take) => take(request),
+                Callback::Intercept(intercept) => intercept(request),
                 Callback::Observe(_) | Callback::CountUnread(_) => Some(request),
             }
         })
@@ -187,13 +187,13 @@ impl<T: Send + 'static> Subscription<T> {
     pub(crate) fn new(
         client: &Client,
         observe: Option<impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static>,
-        take: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+        intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         Self::with_echo_flag(
             client,
             observe
-                .map(|observe| move |stanza: &Envelope, _: bool, feed: &SubscriptionSender<T>| observe(stanza, feed)),
-            take,
+                .map(|observe| move |stanza: &Envelope, _: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)),
+            intercept,
         )
     }
 
@@ -201,16 +201,16 @@ impl<T: Send + 'static> Subscription<T> {
     pub(crate) fn with_echo_flag(
         client: &Client,
         observe: Option<impl Fn(&Envelope, bool, &SubscriptionSender<T>) + Send + Sync + 'static>,
-        take: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
+        intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         // The channel has spare capacity, because one stanza can yield several items.
         let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
         let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed.clone()));
         let observe =
             observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
-        let take = take.map(|take| Callback::Intercept(Arc::new(move |request| take(request, &second))));
+        let intercept = intercept.map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &second))));
         let unread = Callback::CountUnread(Arc::new(move || sender.max_capacity() - sender.capacity()));
-        let callbacks = observe.into_iter().chain(take).chain([unread]);
+        let callbacks = observe.into_iter().chain(intercept).chain([unread]);
         Self {
             items,
             missed,
@@ -228,9 +228,9 @@ impl<T: Send + 'static> Subscription<T> {
 
     pub(crate) fn intercepting(
         client: &Client,
-        take: impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static,
+        intercept: impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static,
     ) -> Self {
-        Self::new(client, None::<fn(&Envelope, &SubscriptionSender<T>)>, Some(take))
+        Self::new(client, None::<fn(&Envelope, &SubscriptionSender<T>)>, Some(intercept))
     }
 }
 
@@ -265,30 +265,30 @@ impl<T> futures_util::Stream for Subscription<T> {
 impl Client {
     /// Subscribes to a copy of each incoming message and presence that `filter` selects. The filter must not block.
     pub fn stanzas(&self, filter: impl Fn(&Envelope) -> bool + Send + Sync + 'static) -> Subscription<Envelope> {
-        Subscription::observing(self, move |stanza, feed| {
+        Subscription::observing(self, move |stanza, subscription| {
             if filter(stanza) {
-                feed.push(stanza.clone());
+                subscription.push(stanza.clone());
             }
         })
     }
 
     /// Subscribes to the messages that carry a valid payload of type `P`. Each item is the sender and the payload.
     pub fn messages_with<P: Payload>(&self) -> Subscription<(Jid, P)> {
-        Subscription::observing(self, |stanza, feed| {
+        Subscription::observing(self, |stanza, subscription| {
             let element = message_element(stanza, P::NAMESPACE);
             let payload = element.as_ref().and_then(|it| P::parse(it.child(P::NAMESPACE, P::NAME)?).ok());
-            stanza.from.clone().zip(payload).into_iter().for_each(|it| feed.push(it));
+            stanza.from.clone().zip(payload).into_iter().for_each(|it| subscription.push(it));
         })
     }
 
     /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as [`Event::Request`](crate::Event::Request). If
     /// several subscriptions match, the newest gets the request.
     pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
-        Subscription::intercepting(self, move |request, feed| {
+        Subscription::intercepting(self, move |request, subscription| {
             if !filter(&request) {
                 return Some(request);
             }
-            feed.push(request);
+            subscription.push(request);
             None
         })
     }

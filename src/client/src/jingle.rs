@@ -47,7 +47,7 @@ impl Session {
     /// Starts receiving the Jingle actions of session `sid`. Only actions from `peer` are accepted (threat T23).
     pub(crate) fn new(client: &Client, peer: Jid, sid: &str) -> Self {
         let (from, id) = (peer.clone(), sid.to_owned());
-        let actions = Subscription::intercepting(client, move |request, feed| {
+        let actions = Subscription::intercepting(client, move |request, subscription| {
             let is_candidate = request.is(JINGLE, "jingle") && request.stanza().from.as_ref() == Some(&from);
             let Some(jingle) =
                 is_candidate.then(|| request.payload()).flatten().filter(|it| it.attribute("sid") == Some(&id))
@@ -55,7 +55,7 @@ impl Session {
                 return Some(request);
             };
             request.answer(None);
-            feed.push(jingle);
+            subscription.push(jingle);
             None
         });
         Self { client: client.clone(), peer, sid: sid.into(), actions, drop_reason: None }

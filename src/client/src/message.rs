@@ -19,14 +19,14 @@ use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 use crate::extension::{Subscription, SubscriptionSender, message_element};
 use crate::{Client, IqRequest, random, stanza};
 
-const REPLY: &str = "urn:xmpp:reply:0";
-const FALLBACK: &str = "urn:xmpp:fallback:0";
+const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
+const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// The namespace of the element that marks a message as a bot's automatic reply.
-const AUTOMATIC: &str = "urn:vesta:automatic";
+const AUTOMATIC_NAMESPACE: &str = "urn:vesta:automatic";
 const OOB: &str = "jabber:x:oob";
 
 /// The disco features of the message extensions in this module, for [`Client::advertise`].
-pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY, ns::REACTIONS, ns::RETRACTION];
+pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY_NAMESPACE, ns::REACTIONS, ns::RETRACTION];
 
 /// The chat state of a conversation partner (XEP-0085).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,7 +123,7 @@ pub fn correction(kind: MessageType, to: impl Into<Jid>, id: &str, body: &str) -
 pub fn retraction(kind: MessageType, to: impl Into<Jid>, reference: &str) -> Envelope {
     let children = [
         Element::new(ns::RETRACTION, "retract").with("id", reference),
-        Element::new(FALLBACK, "fallback").with("for", ns::RETRACTION),
+        Element::new(FALLBACK_NAMESPACE, "fallback").with("for", ns::RETRACTION),
         store_hint(),
     ];
     build_message(kind, to.into(), Some("/me has retracted a message."), children)
@@ -146,8 +146,8 @@ impl Message {
         let (from, element) = (stanza.from.clone().filter(|_| kind != MessageType::Error)?, stanza.to_element().ok()?);
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let (id, retracts) = (stanza.id.as_deref().map(str::to_owned), id_of(ns::RETRACTION, "retract"));
-        let quotation = element.children().find(|it| it.is(FALLBACK, "fallback") && it.attribute("for") == Some(REPLY));
-        let offset = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
+        let quotation = element.children().find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+        let offset = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
         let body = element.child(ns::CLIENT, "body").filter(|_| retracts.is_none());
         let reactions = element.child(ns::REACTIONS, "reactions").map(|it| it.children().map(Element::text).collect());
@@ -163,11 +163,11 @@ impl Message {
             state: STATES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
-            replies_to: id_of(REPLY, "reply"),
+            replies_to: id_of(REPLY_NAMESPACE, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
             attachment: element.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
             delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
-            is_automatic: element.child(AUTOMATIC, "automatic").is_some(),
+            is_automatic: element.child(AUTOMATIC_NAMESPACE, "automatic").is_some(),
             stanza: stanza.clone(),
             from,
             kind,
@@ -189,14 +189,14 @@ impl Message {
 
     /// Builds a reply to this message (XEP-0461).
     pub fn reply(&self, body: &str) -> Envelope {
-        self.build_response(Some(body), Element::new(REPLY, "reply").with("to", self.from.as_str()), None)
+        self.build_response(Some(body), Element::new(REPLY_NAMESPACE, "reply").with("to", self.from.as_str()), None)
     }
 
     /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot answer each other
     /// forever.
     pub fn answer(&self, body: &str) -> Envelope {
         let mut reply = self.reply(body);
-        reply.append(&Element::new(AUTOMATIC, "automatic"));
+        reply.append(&Element::new(AUTOMATIC_NAMESPACE, "automatic"));
         reply
     }
 
@@ -216,11 +216,11 @@ impl Client {
     /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
     /// messages, and [automatic replies](Message::answer). Offline messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
-        let observe = |stanza: &Envelope, is_own: bool, feed: &SubscriptionSender<Message>| {
+        let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
             let is_history =
                 stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
-            if !is_own && !is_history && message_element(stanza, AUTOMATIC).is_none() {
-                Message::parse(stanza).into_iter().for_each(|it| feed.push(it));
+            if !is_own && !is_history && message_element(stanza, AUTOMATIC_NAMESPACE).is_none() {
+                Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it));
             }
         };
         Subscription::with_echo_flag(
@@ -233,6 +233,6 @@ impl Client {
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use
     /// [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
-        Subscription::observing(self, |stanza, feed| Message::parse(stanza).into_iter().for_each(|it| feed.push(it)))
+        Subscription::observing(self, |stanza, subscriber| Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it)))
     }
 }

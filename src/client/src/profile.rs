@@ -10,7 +10,7 @@ use crate::{Client, Error};
 
 /// The PEP node that announces avatar changes, for [`Client::notifications`].
 pub const AVATAR_NODE: &str = "urn:xmpp:avatar:metadata";
-const DATA: &str = "urn:xmpp:avatar:data";
+const AVATAR_DATA_NODE: &str = "urn:xmpp:avatar:data";
 
 /// An avatar image.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,8 +30,8 @@ impl Client {
         let (mut metadata, id) =
             (Element::new(AVATAR_NODE, "metadata"), avatar.map(|it| hex(&Hash::Sha1.of(&it.bytes))));
         if let Some((Avatar { media_type, bytes }, id)) = avatar.zip(id.as_ref()) {
-            self.personal_node(DATA)
-                .publish(Some(id), Element::new(DATA, "data").with_text(encode_base64(bytes)))
+            self.personal_node(AVATAR_DATA_NODE)
+                .publish(Some(id), Element::new(AVATAR_DATA_NODE, "data").with_text(encode_base64(bytes)))
                 .await?;
             metadata.push(
                 Element::new(AVATAR_NODE, "info")
@@ -56,7 +56,7 @@ impl Client {
             return Ok(None);
         };
         let id = info.attribute("id").unwrap_or_default();
-        let Some(data) = self.node(account.clone(), DATA).item(id).await?.and_then(|it| it.payload) else {
+        let Some(data) = self.node(account.clone(), AVATAR_DATA_NODE).item(id).await?.and_then(|it| it.payload) else {
             return Ok(None);
         };
         let bytes = decode_base64(&data.text()).filter(|it| hex(&Hash::Sha1.of(it)).eq_ignore_ascii_case(id));

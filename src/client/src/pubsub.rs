@@ -94,8 +94,8 @@ impl Client {
     pub fn notifications(&self, node: &str) -> Subscription<Notification> {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
-        Subscription::observing(self, move |stanza, feed| {
-            Notification::all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| feed.push(it))
+        Subscription::observing(self, move |stanza, subscriber| {
+            Notification::all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| subscriber.push(it))
         })
     }
 }

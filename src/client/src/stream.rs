@@ -210,7 +210,7 @@ impl Stream {
 
     async fn log_in(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
         let options = config.known.login.next_attempt().await?;
-        let sent = options.token.clone();
+        let sent_token = options.token.clone();
         let mut machine = Initiating::new(initiating::Config {
             account: config.account.clone(),
             password: config.password.clone(),
@@ -223,7 +223,7 @@ impl Stream {
         .with_options(options);
         let outcome = self.run_negotiation(&mut machine, config).await;
         config.known.cache_salted_password(&config.password, machine.salted());
-        config.known.login.finish_attempt(sent.as_ref(), machine.token());
+        config.known.login.finish_attempt(sent_token.as_ref(), machine.token());
         self.mechanism = machine.mechanism();
         outcome
     }
@@ -235,13 +235,13 @@ impl Stream {
             None => Event::Connected,
         };
         loop {
-            let mut secured = false;
+            let mut is_secured = false;
             for action in machine.handle(event, &mut random::fill) {
                 match action {
                     Action::Send(bytes) => self.send_raw(&bytes).await?,
                     Action::StartTls => {
                         self.secure(config, false).await?;
-                        secured = true;
+                        is_secured = true;
                     }
                     Action::Restart => self.restart(),
                     Action::Established { jid, features } => {
@@ -256,7 +256,7 @@ impl Stream {
                     }
                 }
             }
-            event = match secured {
+            event = match is_secured {
                 true => Event::TlsEstablished(self.bindings.clone()),
                 false => Event::Item(self.next().await?),
             };

@@ -19,12 +19,12 @@ impl Line {
         let text =
             str::from_utf8(bytes).map_or_else(|_| bytes.iter().map(|it| char::from(*it)).collect(), str::to_owned);
         let mut rest = text.trim_end_matches(['\r', '\n']);
-        let mut take = |sigil| {
+        let mut take_prefixed_word = |sigil| {
             let (word, after) = rest.strip_prefix(sigil)?.split_once(' ')?;
             rest = after.trim_start();
             Some(word)
         };
-        let (_tags, source) = (take('@'), take(':').unwrap_or_default());
+        let (_tags, source) = (take_prefixed_word('@'), take_prefixed_word(':').unwrap_or_default());
         let (middle, trailing) =
             rest.split_once(" :").map_or((rest, None), |(middle, trailing)| (middle, Some(trailing)));
         let mut words = middle.split(' ').filter(|it| !it.is_empty()).chain(trailing).map(str::to_owned);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_fit_and_hold_no_control_character() {
+    fn split_respects_the_byte_limit_and_strips_control_characters() {
         let pieces = split(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
         assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_MAX + 1));
         assert!(pieces.iter().all(|it| it.len() <= 101 && !it.contains(char::is_control)));

@@ -22,7 +22,7 @@ pub(super) struct Channel {
     members: BTreeSet<String>,
 }
 
-fn person(nick: &str) -> RemoteUser {
+fn remote_user(nick: &str) -> RemoteUser {
     RemoteUser { id: nick.to_ascii_lowercase(), name: nick.into() }
 }
 
@@ -36,7 +36,7 @@ impl Channel {
             self.members.insert(nick.to_ascii_lowercase());
             // Skip the join when the queue is half full, so that a long NAMES reply leaves space for messages.
             if xmpp.capacity() > 5_000 {
-                xmpp.try_queue(Action::join(&self.room, person(nick)));
+                xmpp.try_queue(Action::join(&self.room, remote_user(nick)));
             }
         }
     }
@@ -84,8 +84,8 @@ impl Relay {
     }
 
     pub(super) fn on_line(&mut self, xmpp: &Xmpp, line: &Line) {
-        let (nick, own) = (line.nick.as_str(), self.nick.clone());
-        let is_own = |nick: &str| nick.eq_ignore_ascii_case(&own);
+        let (nick, own_nick) = (line.nick.as_str(), self.nick.clone());
+        let is_own = |nick: &str| nick.eq_ignore_ascii_case(&own_nick);
         let name = line.parameter(match line.command.as_str() {
             "353" => 2,
             numeric if numeric.parse::<u16>().is_ok() => 1,
@@ -119,7 +119,7 @@ impl Relay {
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
                 if let Some(text) = plain_text(line.parameter(1)) {
                     // A sender outside the channel gets no room occupant, because no PART or QUIT would ever remove it.
-                    let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| person(nick));
+                    let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| remote_user(nick));
                     let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
                     xmpp.try_queue(Action::room_message(&channel.room, member, message(MessageType::Groupchat, &text)));
                 }
@@ -161,7 +161,7 @@ impl Relay {
                     let room = &self.channels.iter().find(is_shared)?.room;
                     let mut private = message(MessageType::Chat, text).with_to(room.with_resource(to).ok()?);
                     private.append(&Element::new(ns::MUC_USER, "x"));
-                    Some(Action::room_message(room, Some(person(nick)), private))
+                    Some(Action::room_message(room, Some(remote_user(nick)), private))
                 });
                 match private {
                     Some(action) => _ = xmpp.try_queue(action),

@@ -20,7 +20,7 @@ const TRANSACTION_BYTES_MAX: usize = 8 << 20;
 /// The media types that a browser may display inline instead of downloading.
 const INLINE_MEDIA_TYPES: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
 
-type Shared = State<(Arc<Service>, Arc<Xmpp>)>;
+type SharedState = State<(Arc<Service>, Arc<Xmpp>)>;
 
 pub(super) fn routes(service: Arc<Service>, xmpp: Arc<Xmpp>) -> Router {
     Router::new()
@@ -60,7 +60,7 @@ impl Service {
 
 /// Handles a transaction from the homeserver. Responds only after the XMPP server has confirmed its events, so the homeserver retries until
 /// then.
-async fn transaction(State((service, xmpp)): Shared, request: Request) -> Response {
+async fn transaction(State((service, xmpp)): SharedState, request: Request) -> Response {
     let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
     if !token.is_some_and(|token| service.is_valid_signature("hs_token", token)) {
         return error(StatusCode::FORBIDDEN, "M_FORBIDDEN");
@@ -88,7 +88,7 @@ async fn transaction(State((service, xmpp)): Shared, request: Request) -> Respon
 }
 
 async fn media(
-    State((service, _)): Shared,
+    State((service, _)): SharedState,
     Path((signature, server, id, _)): Path<(String, String, String, String)>,
 ) -> Response {
     if !service.is_valid_signature(&format!("media {server}/{id}"), signature.as_bytes()) {

@@ -292,14 +292,14 @@ impl Service {
                 .insert(matrix.clone(), LinkedRoom { room: room.clone(), id: id.clone(), is_encrypted: false });
             xmpp.status.set_problem(matrix, None);
             if encryption.is_some() {
-                self.refuse_encrypted(xmpp, &id).await;
+                self.disable_encrypted_link(xmpp, &id).await;
             }
         }
         Ok(())
     }
 
     /// Disables the link to an encrypted Matrix room, and posts the reason in both rooms and in the console.
-    async fn refuse_encrypted(&self, xmpp: &Xmpp, id: &str) {
+    async fn disable_encrypted_link(&self, xmpp: &Xmpp, id: &str) {
         for (name, link) in self.state.lock().links.iter_mut().filter(|(_, it)| it.id == id) {
             link.is_encrypted = true;
             xmpp.status.set_problem(name, Some(ENCRYPTED_NOTICE.into()));

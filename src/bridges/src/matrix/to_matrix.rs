@@ -54,19 +54,19 @@ impl Service {
             };
         }
         let user = self.ensure_matrix_user(&link, nick).await?;
-        let event_of = |stanza_id: &str| {
+        let matrix_event_id = |stanza_id: &str| {
             xmpp.own_id_of(stanza_id).or_else(|| self.state.lock().events.get(stanza_id).map(|it| it.0.clone()))
         };
-        let unknown =
+        let unknown_message_error =
             || ApiError::Refused("M_NOT_FOUND".into(), "the referenced message is unknown to the bridge".into());
         match (&post.retracts, &post.reactions) {
             (Some(target), _) => {
-                self.redact(&link, &user, &event_of(target).ok_or_else(unknown)?, &transaction).await?
+                self.redact(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, &transaction).await?
             }
             (_, Some((target, wanted))) => {
-                self.react(&link, &user, &event_of(target).ok_or_else(unknown)?, wanted, &transaction).await?
+                self.react(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, wanted, &transaction).await?
             }
-            _ => self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(event_of), &transaction).await?,
+            _ => self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(matrix_event_id), &transaction).await?,
         }
         xmpp.status.sent.inc();
         Ok(())
@@ -124,9 +124,9 @@ impl Service {
             Some(action) => MessageType::emote_plain(action),
             None => MessageType::text_plain(&text),
         }));
-        let own_key = |id: &str| format!("{user} {id}");
+        let sender_scoped_key = |id: &str| format!("{user} {id}");
         let replaced =
-            post.replaces.as_ref().and_then(|id| EventId::parse(&self.state.lock().events.get(&own_key(id))?.0).ok());
+            post.replaces.as_ref().and_then(|id| EventId::parse(&self.state.lock().events.get(&sender_scoped_key(id))?.0).ok());
         content.relates_to =
             reply_to.and_then(|it| EventId::parse(it).ok()).map(|it| Relation::Reply(Reply::with_event_id(it)));
         if let Some(original) = replaced.clone() {
@@ -134,7 +134,7 @@ impl Service {
         }
         let sent = self.api.send_event(&link.id, Some(user), transaction, &content).await?;
         let (event, mut state) = (replaced.map_or(sent.clone(), |it| it.to_string()), self.state.lock());
-        for key in [own_key(&post.id), post.stanza_id.clone()] {
+        for key in [sender_scoped_key(&post.id), post.stanza_id.clone()] {
             state.events.insert(key, (event.clone(), user.into()));
         }
         state.stanza_ids.insert(sent, post.stanza_id.clone());

@@ -46,9 +46,9 @@ impl Service {
         if self.is_own_user(event.sender.as_str()) || self.state.lock().authors.get(&id).is_some() {
             return;
         }
-        let sender = self.person(&link, &event.sender).await;
+        let sender = self.remote_user(&link, &event.sender).await;
         let converted = match event.kind.as_str() {
-            "m.room.encryption" if event.state_key.is_some() => return self.refuse_encrypted(xmpp, &link.id).await,
+            "m.room.encryption" if event.state_key.is_some() => return self.disable_encrypted_link(xmpp, &link.id).await,
             "m.room.message" => self.convert_message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
             "m.reaction" => {
                 self.convert_reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it))
@@ -63,11 +63,11 @@ impl Service {
             _ => return,
         };
         match converted {
-            Some((person, message)) => {
+            Some((remote_user, message)) => {
                 _ = xmpp
                     .queue(Action::room_message(
                         &link.room,
-                        Some(person),
+                        Some(remote_user),
                         Envelope { id: Some(id.as_str().into()), ..message },
                     ))
                     .await
@@ -99,7 +99,7 @@ impl Service {
         }
     }
 
-    async fn person(&self, link: &LinkedRoom, user: &OwnedUserId) -> RemoteUser {
+    async fn remote_user(&self, link: &LinkedRoom, user: &OwnedUserId) -> RemoteUser {
         let key = (link.id.clone(), user.to_string());
         if self.state.lock().display_names.get(&key).is_none()
             && let Ok(member) = self.api.get(&["rooms", &link.id, "state", "m.room.member", user.as_str()]).await

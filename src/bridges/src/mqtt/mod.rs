@@ -244,18 +244,18 @@ impl Mqtt {
                 refusal.iter().for_each(|reason| xmpp.status.drop_message(&format!("the broker refused the message: {reason}")));
             }
             Packet::Publish(message) => {
-                let mut last = 0;
-                for action in self.handle_chat_message(xmpp, &message) {
-                    last = xmpp.queue(action).await;
+                let mut last_action_number = 0;
+                for action in self.actions_for_message(xmpp, &message) {
+                    last_action_number = xmpp.queue(action).await;
                 }
-                session.to_acknowledge.extend(message.id.map(|id| (id, last)));
+                session.to_acknowledge.extend(message.id.map(|id| (id, last_action_number)));
             }
             Packet::Other => {}
         }
         Ok(())
     }
 
-    fn handle_chat_message(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
+    fn actions_for_message(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
         if message.payload.len() > PAYLOAD_BYTES_MAX {
             xmpp.status.drop_message("an MQTT payload is larger than 64 KiB");
             return Vec::new();
@@ -296,8 +296,8 @@ impl Mqtt {
 
     async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
         // For a chat message, first try the routes that subscribe to the recipient's topic.
-        let is_addressed = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
-        let mut routes = self.routes.iter().filter(is_addressed).chain(&self.routes);
+        let subscribes_to_recipient = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
+        let mut routes = self.routes.iter().filter(subscribes_to_recipient).chain(&self.routes);
         match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {
             (Some((message, _)), _) if message.payload.len() > PAYLOAD_BYTES_MAX => {
                 xmpp.status.drop_message("a message for MQTT is larger than 64 KiB")

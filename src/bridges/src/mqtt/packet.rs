@@ -46,7 +46,7 @@ pub(super) enum Packet {
 }
 
 /// Evaluates `$body` with `$module` as an alias for the packet module of `$version`.
-macro_rules! in_version {
+macro_rules! with_version_module {
     ($version:expr, $module:ident => $body:expr) => {
         match $version {
             Version::V3 => {
@@ -104,23 +104,23 @@ impl Version {
         };
         let entries = filters.iter().map(entry).collect::<Result<Vec<_>, _>>()?;
         Ok(
-            in_version!(self, it => it::Subscribe::builder().packet_id(id).entries(entries).build()?.to_continuous_buffer()),
+            with_version_module!(self, it => it::Subscribe::builder().packet_id(id).entries(entries).build()?.to_continuous_buffer()),
         )
     }
 
     pub(super) fn publish(self, message: &Message, is_retransmission: bool) -> Result<Vec<u8>, MqttError> {
-        Ok(in_version!(self, it => {
+        Ok(with_version_module!(self, it => {
             let builder = it::Publish::builder().topic_name(&message.topic)?.qos(qos(message.id.is_some())).packet_id(message.id);
             builder.dup(is_retransmission).retain(message.retain).payload(&message.payload).build()?.to_continuous_buffer()
         }))
     }
 
     pub(super) fn acknowledge(self, id: u16) -> Result<Vec<u8>, MqttError> {
-        Ok(in_version!(self, it => it::Puback::builder().packet_id(id).build()?.to_continuous_buffer()))
+        Ok(with_version_module!(self, it => it::Puback::builder().packet_id(id).build()?.to_continuous_buffer()))
     }
 
     pub(super) fn ping(self) -> Vec<u8> {
-        in_version!(self, it => it::Pingreq::new().to_continuous_buffer())
+        with_version_module!(self, it => it::Pingreq::new().to_continuous_buffer())
     }
 
     /// Decodes one packet. The outer error is a malformed packet, and the inner one the broker's refusal.
@@ -147,11 +147,11 @@ impl Version {
                     Packet::Connected { window: window.unwrap_or(u16::MAX), has_session: it.session_present() }
                 }
             },
-            (3, _) => in_version!(self, it => {
+            (3, _) => with_version_module!(self, it => {
                 let it = it::Publish::parse(header & 0xf, body.into())?.0;
                 Packet::Publish(Message { topic: it.topic_name().into(), payload: it.payload().as_slice().into(), retain: it.retain(), id: it.packet_id() })
             }),
-            (4, _) => in_version!(self, it => {
+            (4, _) => with_version_module!(self, it => {
                 let it = it::Puback::parse(body)?.0;
                 Packet::Acknowledged { id: it.packet_id(), refusal: it.reason_code().filter(|it| it.is_failure()).map(|it| it.to_string()) }
             }),

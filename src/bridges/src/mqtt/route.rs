@@ -70,13 +70,13 @@ fn filter_matches(filter: &str, topic: &str) -> bool {
 
 /// Whether a topic is safe to publish to. Brokers close the connection if it contains a wildcard or a control character.
 pub(super) fn is_valid_topic(topic: &str) -> bool {
-    let is_refused = |it: char| {
+    let is_forbidden = |it: char| {
         it.is_control()
             || "+#".contains(it)
             || u32::from(it) & 0xfffe == 0xfffe
             || ('\u{fdd0}'..='\u{fdef}').contains(&it)
     };
-    (1..=1_024).contains(&topic.len()) && !topic.contains(is_refused) && topic.matches('/').count() < 100
+    (1..=1_024).contains(&topic.len()) && !topic.contains(is_forbidden) && topic.matches('/').count() < 100
 }
 
 fn is_valid_filter(filter: &str) -> bool {
@@ -227,7 +227,7 @@ impl Route {
 }
 
 #[test]
-fn filters_follow_the_specification() {
+fn topic_filters_are_validated_and_matched_as_mqtt_specifies() {
     for (filter, topic, expected) in
         [("a/#", "a", true), ("a/+", "a/", true), ("a/+", "a/b/c", false), ("#", "$SYS/x", false), ("+/b", "a", false)]
     {

@@ -36,7 +36,7 @@ pub(crate) enum RoomEvent {
     },
 }
 
-fn foreign_name(address: &Jid) -> String {
+fn remote_name(address: &Jid) -> String {
     names::unescape(address.local().unwrap_or_default())
 }
 
@@ -56,12 +56,12 @@ impl Xmpp {
                 return None;
             }
             // If the recipient is a stale occupant from an earlier connection, it leaves the room.
-            (MessageType::Groupchat, known, _) => {
-                let is_stale = known.is_none_or(|it| !it.is_joined_or_joining(&to));
+            (MessageType::Groupchat, linked_room, _) => {
+                let is_stale = linked_room.is_none_or(|it| !it.is_joined_or_joining(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
             }
             (_, Some(_), Some(body)) if !nick.is_empty() && to != self.own_jid => {
-                Event::Room { room, nick, event: RoomEvent::Private { to: foreign_name(&to), body } }
+                Event::Room { room, nick, event: RoomEvent::Private { to: remote_name(&to), body } }
             }
             (_, Some(_), _) => return None,
             (_, None, body) => match (stanza.to_element().ok()?.child(ns::PUBSUB_EVENT, "event"), body) {
@@ -70,7 +70,7 @@ impl Xmpp {
                     return None;
                 }
                 (None, body) => {
-                    Event::Chat { from, to: foreign_name(&to), body: body?, stanza: Box::new(stanza.clone()) }
+                    Event::Chat { from, to: remote_name(&to), body: body?, stanza: Box::new(stanza.clone()) }
                 }
             },
         };
@@ -115,7 +115,7 @@ impl Xmpp {
             Some(room) => self.on_room_presence(room, &from, &to, kind, &stanza),
             None => matches!(kind, PresenceType::Subscribe | PresenceType::Probe).then(|| Event::Presence {
                 from: from.to_bare(),
-                to: foreign_name(&to),
+                to: remote_name(&to),
                 kind,
             }),
         };

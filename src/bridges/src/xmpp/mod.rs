@@ -130,7 +130,7 @@ pub(crate) fn prepare(
     let work = async move {
         tokio::select! {
             outcome = component.run() => outcome.err().unwrap_or(Error::Closed),
-            _ = async { tokio::join!(handle.run_outbox(outgoing), handle.stay_in_rooms(), handle.report_to(host)) } => Error::Closed,
+            _ = async { tokio::join!(handle.run_outbox(outgoing), handle.stay_in_rooms(), handle.send_status_reports(host)) } => Error::Closed,
         }
     };
     Ok((xmpp, incoming, work))
@@ -222,7 +222,7 @@ impl Xmpp {
             .is_ok()
     }
 
-    async fn report_to(&self, host: Option<Jid>) {
+    async fn send_status_reports(&self, host: Option<Jid>) {
         let (Some(host), mut problems) = (host, self.status.problems.subscribe()) else { return };
         loop {
             self.wait_until_connected().await;

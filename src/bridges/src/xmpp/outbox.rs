@@ -48,8 +48,8 @@ impl Action {
         Self { kind, retries_forever: false, attempts: 0 }
     }
 
-    pub(crate) fn join(room: &BareJid, person: RemoteUser) -> Self {
-        Self::new(ActionKind::Join(room.clone(), person))
+    pub(crate) fn join(room: &BareJid, remote_user: RemoteUser) -> Self {
+        Self::new(ActionKind::Join(room.clone(), remote_user))
     }
 
     pub(crate) fn leave(room: &BareJid, id: &str) -> Self {
@@ -57,9 +57,9 @@ impl Action {
     }
 
     /// A room message from a remote user, who joins first if needed, or from the bridge itself. Without `to`, it goes to the whole room.
-    pub(crate) fn room_message(room: &BareJid, person: Option<RemoteUser>, mut message: Envelope) -> Self {
+    pub(crate) fn room_message(room: &BareJid, remote_user: Option<RemoteUser>, mut message: Envelope) -> Self {
         message.to.get_or_insert_with(|| room.clone().into());
-        Self::new(ActionKind::RoomMessage(room.clone(), person, with_origin_id(message)))
+        Self::new(ActionKind::RoomMessage(room.clone(), remote_user, with_origin_id(message)))
     }
 
     /// Sends any stanza that already has `from` and `to`.
@@ -239,15 +239,15 @@ impl Xmpp {
 
     async fn start_action(&self, kind: &mut ActionKind) -> Result<Confirmation, Error> {
         let mut stanza = match kind {
-            ActionKind::Join(room, person) => {
-                return self.ensure_joined(room, Some(person), false).await.map(|_| Confirmation::Nothing);
+            ActionKind::Join(room, remote_user) => {
+                return self.ensure_joined(room, Some(remote_user), false).await.map(|_| Confirmation::Nothing);
             }
             ActionKind::Leave(room, id) => match self.address_of(id) {
                 Some(address) => return self.leave(room, &address).await.map(|()| Confirmation::Nothing),
                 None => return Ok(Confirmation::Nothing),
             },
-            ActionKind::RoomMessage(room, person, message) => {
-                message.from = Some(self.ensure_joined(room, person.as_ref(), true).await?);
+            ActionKind::RoomMessage(room, remote_user, message) => {
+                message.from = Some(self.ensure_joined(room, remote_user.as_ref(), true).await?);
                 message.clone()
             }
             ActionKind::Send(stanza) => stanza.clone(),

@@ -148,17 +148,17 @@ impl Xmpp {
     pub(super) async fn ensure_joined(
         &self,
         room: &BareJid,
-        person: Option<&RemoteUser>,
+        remote_user: Option<&RemoteUser>,
         is_sending: bool,
     ) -> Result<Jid, Error> {
-        let Some(person) = person else {
-            let absent = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
+        let Some(remote_user) = remote_user else {
+            let not_joined_error = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
             return self
                 .with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?
                 .then(|| self.own_jid.clone())
-                .ok_or_else(|| absent.into());
+                .ok_or_else(|| not_joined_error.into());
         };
-        let address = self.address_of(&person.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
+        let address = self.address_of(&remote_user.id).ok_or(StanzaError::new(Condition::JidMalformed))?;
         let is_full =
             |it: &Room| it.bridged_occupants.len() > BRIDGED_OCCUPANTS_MAX && !it.is_joined_or_joining(&address);
         match self.with_room(room, |it| {
@@ -168,7 +168,7 @@ impl Xmpp {
             Some(other) => self.leave(room, &other).await?,
             None => {}
         }
-        self.join(room, &address, &person.name).await.map(|()| address)
+        self.join(room, &address, &remote_user.name).await.map(|()| address)
     }
 
     async fn join(&self, room: &BareJid, address: &Jid, name: &str) -> Result<(), Error> {

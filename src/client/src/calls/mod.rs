@@ -118,7 +118,7 @@ impl Client {
     pub fn incoming_calls(&self) -> Subscription<Incoming> {
         self.advertise(FEATURES);
         let (proposal_client, offer_client) = (self.clone(), self.clone());
-        let observe = move |stanza: &Envelope, feed: &SubscriptionSender<Incoming>| {
+        let observe = move |stanza: &Envelope, subscription: &SubscriptionSender<Incoming>| {
             // Ignore delayed proposals: they come from offline storage and are stale.
             let Some((from, signal)) =
                 parse_call_message(stanza).filter(|_| !stanza.flags.has(vesta_xmpp::Flags::DELAY))
@@ -130,21 +130,21 @@ impl Client {
                 signal.children().filter_map(|it| it.attribute("media")),
             );
             match signal.name() {
-                "propose" => feed.push(Incoming::Proposed(Proposal {
+                "propose" => subscription.push(Incoming::Proposed(Proposal {
                     from,
                     id,
                     media: media.map(Into::into).collect(),
                     client: proposal_client.clone(),
                 })),
-                "retract" => feed.push(Incoming::Retracted(id)),
+                "retract" => subscription.push(Incoming::Retracted(id)),
                 _ => {}
             }
         };
-        let take = move |request: IqRequest, feed: &SubscriptionSender<Incoming>| {
+        let intercept = move |request: IqRequest, subscription: &SubscriptionSender<Incoming>| {
             let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP) else { return Some(request) };
             let mut session = Session::from_initiate(&offer_client, request, &jingle)?;
             match sdp::from_jingle(&jingle, true) {
-                Ok(offer) => feed.push(Incoming::Offered(
+                Ok(offer) => subscription.push(Incoming::Offered(
                     Call { session, is_initiator: false, local: Vec::new(), events: Default::default() },
                     offer,
                 )),
@@ -152,7 +152,7 @@ impl Client {
             }
             None
         };
-        Subscription::new(self, Some(observe), Some(take))
+        Subscription::new(self, Some(observe), Some(intercept))
     }
 
     /// Rings all of an account's devices, and sends the SDP offer to the one that accepts. Returns `None` if the call is rejected. There
@@ -163,13 +163,13 @@ impl Client {
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
         let (id, local) = (random::id(), sdp::to_jingle(offer, true)?);
         let (call_id, account) = (id.clone(), callee.clone());
-        let mut answers = Subscription::observing(self, move |stanza, feed| {
+        let mut answers = Subscription::observing(self, move |stanza, subscription| {
             let is_answer = |(from, it): &(Jid, Element)| {
                 from.bare_str() == account.as_str()
                     && it.attribute("id") == Some(&call_id)
                     && ["proceed", "reject"].contains(&it.name())
             };
-            parse_call_message(stanza).filter(is_answer).into_iter().for_each(|it| feed.push(it));
+            parse_call_message(stanza).filter(is_answer).into_iter().for_each(|it| subscription.push(it));
         });
         let media = local.iter().filter_map(|it| it.child(sdp::RTP, "description")?.attribute("media"));
         self.send(call_message(
@@ -230,15 +230,15 @@ impl Call {
             .iter()
             .find(|it| it.attribute("name") == Some(mid))
             .and_then(|it| it.child(sdp::ICE, "transport"));
-        let own = transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
+        let local_transport = transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
         let Some(candidate) =
             sdp::candidate_to_jingle(candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:"))
         else {
             return Ok(());
         };
         let transport = Element::new(sdp::ICE, "transport")
-            .with_optional("ufrag", own.attribute("ufrag"))
-            .with_optional("pwd", own.attribute("pwd"));
+            .with_optional("ufrag", local_transport.attribute("ufrag"))
+            .with_optional("pwd", local_transport.attribute("pwd"));
         let content = Element::new(JINGLE, "content")
             .with("creator", "initiator")
             .with("name", mid)

@@ -55,7 +55,7 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
 
 pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<Infallible, Error> {
     let ((mut reader, mut writer), mut pending) = (stream.split(), PendingRequests::default());
-    let own = component.config.account.with_resource("component")?;
+    let own_jid = component.config.account.with_resource("component")?;
     let (mut queued, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
     let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE), Vec::new());
@@ -74,7 +74,7 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
             item = reader.next(), if queued.len() < QUEUED_MAX && writer.has_capacity() => {
                 let Item::Stanza(stanza) = fail_on_stream_end(item?)? else { continue };
                 match stanza.kind {
-                    StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own),
+                    StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own_jid),
                     StanzaType::Iq(_) if requests.len() < REQUESTS_MAX => {
                         let response = answer_request(component, &stanza);
                         requests.push(async move { response.await.map_or_else(|error| stanza.error(&error), |it| Some(stanza.result(it.as_ref()))) });
@@ -128,11 +128,11 @@ fn answer_request(component: &Component, iq: &Envelope) -> BoxFuture<'static, Re
     let request = Request { from, to, is_set: iq.kind == StanzaType::Iq(IqType::Set), payload };
     match component.handlers.requests.iter().find(|(namespace, _)| namespace == request.payload.namespace()) {
         Some((_, handler)) => handler(component.link(), request),
-        None => Box::pin(std::future::ready(answer_by_default(component, &request))),
+        None => Box::pin(std::future::ready(default_response(component, &request))),
     }
 }
 
-fn answer_by_default(component: &Component, request: &Request) -> Response {
+fn default_response(component: &Component, request: &Request) -> Response {
     let text = |name, text: &String| Element::new(ns::VERSION, name).with_text(text);
     let (name, version) = &component.software;
     match request.payload.namespace() {

@@ -233,7 +233,7 @@ pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(
 }
 
 #[test]
-fn a_name_never_becomes_a_path() {
+fn safe_name_strips_directories_and_unsafe_characters() {
     let cases = [
         ("../../etc/passwd", "passwd"),
         ("C:\\a\\b.txt", "b.txt"),

@@ -146,9 +146,9 @@ impl Offer {
     /// # Errors
     /// See [`TransferError`].
     pub async fn save_in(self, directory: &Path, options: &Options) -> Result<PathBuf> {
-        let (writer, unfinished) = file::create_in(directory, &self.file.safe_name()).await?;
+        let (writer, partial_file_guard) = file::create_in(directory, &self.file.safe_name()).await?;
         self.accept(writer, options).await?;
-        Ok(unfinished.keep())
+        Ok(partial_file_guard.keep())
     }
 }
 
@@ -162,7 +162,7 @@ impl Client {
                 .chain([bytestreams::NAMESPACE, in_band::NAMESPACE]),
         );
         let client = self.clone();
-        Subscription::intercepting(self, move |request, feed| {
+        Subscription::intercepting(self, move |request, subscription| {
             let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER) {
                 Some(initiation) => jingle::parse_offer(&client, request, &initiation),
                 None if request.is(stream_initiation::FEATURES[0], "si") => {
@@ -170,7 +170,7 @@ impl Client {
                 }
                 None => return Some(request),
             };
-            feed.push(offer?);
+            subscription.push(offer?);
             None
         })
     }

@@ -54,11 +54,11 @@ impl Transcript {
     fn managed(policy: config::Management) -> Self {
         let mut transcript = Self::new(policy);
         transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
-        transcript.enabled("one");
+        transcript.receives_enabled("one");
         transcript
     }
 
-    fn enabled(&mut self, id: &str) {
+    fn receives_enabled(&mut self, id: &str) {
         let enabled = Notice::Enabled { id: Some(id.into()), max: Some(300), location: None };
         self.expect_outputs(Input::ServerNotice(enabled), "");
     }
@@ -70,7 +70,7 @@ impl Transcript {
     }
 
     #[track_caller]
-    fn sends(&mut self, ids: &[&str]) {
+    fn send_messages(&mut self, ids: &[&str]) {
         for id in ids {
             self.expect_outputs(Input::Send(message(id)), &format!("send {id}"));
         }
@@ -95,10 +95,10 @@ fn failed(handled: Option<u32>) -> Failed {
 fn sent_stanzas_are_acked_in_order() {
     let mut transcript = Transcript::managed(policy());
     transcript.expect_outputs(Input::SendQueueEmpty, "");
-    transcript.sends(&["a", "b"]);
+    transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
     transcript.expect_outputs(Input::SendQueueEmpty, "");
-    transcript.sends(&["c"]);
+    transcript.send_messages(&["c"]);
     transcript.receives_ack(2, "acknowledged a, acknowledged b");
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
     transcript.receives_ack(2, "");
@@ -129,7 +129,7 @@ fn ack_request_is_answered_with_the_received_count() {
     let mut transcript = Transcript::new(policy());
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
     transcript.expect_outputs(Input::Received, "");
-    transcript.enabled("one");
+    transcript.receives_enabled("one");
     transcript.expect_outputs(Input::ServerNotice(Notice::Request), "<a 0>");
     transcript.expect_outputs(Input::Received, "");
     transcript.expect_outputs(Input::ServerNotice(Notice::Request), "<a 1>");
@@ -142,7 +142,7 @@ fn ack_request_is_answered_with_the_received_count() {
 fn resumption_neither_loses_nor_duplicates_stanzas() {
     let mut transcript = Transcript::managed(policy());
     transcript.expect_outputs(Input::Received, "");
-    transcript.sends(&["a", "b", "c"]);
+    transcript.send_messages(&["a", "b", "c"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
     transcript.expect_outputs(Input::Lost, "");
     assert_eq!(transcript.resumption(), Some(("one".into(), 1)));
@@ -153,7 +153,7 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
     transcript.expect_outputs(Input::Lost, "");
     assert_eq!(transcript.resumption(), Some(("one".into(), 2)));
     transcript.expect_outputs(Input::Resumed(1), "send b, send c");
-    transcript.sends(&["d"]);
+    transcript.send_messages(&["d"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
     transcript.receives_ack(4, "acknowledged b, acknowledged c, acknowledged d");
 }
@@ -162,27 +162,27 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
 #[test]
 fn failed_resumption_returns_unacked_stanzas() {
     let mut transcript = Transcript::managed(policy());
-    transcript.sends(&["a", "b"]);
+    transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::Send(presence()), "send presence");
     transcript.expect_outputs(Input::Send(Envelope::iq(vesta_xmpp::IqType::Get, "q", None)), "send q");
     transcript.expect_outputs(Input::Lost, "");
     transcript.expect_outputs(Input::NotResumed(failed(Some(1))), "acknowledged a");
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [b,presence] resent []");
     assert!(transcript.0.is_fully_acked());
-    transcript.enabled("two");
+    transcript.receives_enabled("two");
     assert_eq!(transcript.resumption(), Some(("two".into(), 0)));
 }
 
 #[test]
 fn resend_policy_retransmits_unacked_messages_first() {
     let mut transcript = Transcript::managed(config::Management { resend: true, ..policy() });
-    transcript.sends(&["a", "b"]);
+    transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::Send(presence()), "send presence");
     transcript.expect_outputs(Input::Lost, "");
     transcript.expect_outputs(Input::NotResumed(failed(None)), "");
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [presence] resent [a,b]");
-    transcript.sends(&["a", "b"]);
-    transcript.enabled("two");
+    transcript.send_messages(&["a", "b"]);
+    transcript.receives_enabled("two");
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
     transcript.receives_ack(2, "acknowledged a, acknowledged b");
 }
@@ -191,7 +191,7 @@ fn resend_policy_retransmits_unacked_messages_first() {
 #[test]
 fn failed_resumption_with_an_impossible_count_acks_nothing() {
     let mut transcript = Transcript::managed(policy());
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     transcript.expect_outputs(Input::Lost, "");
     transcript.expect_outputs(Input::NotResumed(failed(Some(9))), "");
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
@@ -202,7 +202,7 @@ fn failed_resumption_with_an_impossible_count_acks_nothing() {
 fn disconnect_before_sm_is_enabled_returns_sent_stanzas() {
     let mut transcript = Transcript::new(policy());
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "");
     transcript.expect_outputs(Input::Lost, "");
     assert_eq!(transcript.resumption(), None);
@@ -214,7 +214,7 @@ fn without_stream_management_nothing_is_counted_or_queued() {
     for mut transcript in [Transcript::new(policy()), Transcript(StreamManagement::new(None))] {
         let offered = transcript.0.policy.is_none();
         transcript.expect_outputs(Input::Bound { offered }, "new session, open [] resent []");
-        transcript.sends(&["a"]);
+        transcript.send_messages(&["a"]);
         transcript.expect_outputs(Input::Received, "");
         for input in [
             Input::SendQueueEmpty,
@@ -235,10 +235,10 @@ fn without_stream_management_nothing_is_counted_or_queued() {
 fn no_acks_are_awaited_after_enable_is_refused() {
     let mut transcript = Transcript::new(policy());
     transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     transcript.expect_outputs(Input::ServerNotice(Notice::Failed(failed(None))), "");
     assert!(transcript.0.is_fully_acked());
-    transcript.sends(&["b"]);
+    transcript.send_messages(&["b"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "");
 }
 
@@ -246,7 +246,7 @@ fn no_acks_are_awaited_after_enable_is_refused() {
 #[test]
 fn ack_count_too_high_ends_the_stream_and_the_session() {
     let mut transcript = Transcript::managed(policy());
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     transcript.receives_ack(2, "fail: the peer acknowledged 2 stanzas, of 1 sent");
     transcript.expect_outputs(Input::Lost, "");
     assert_eq!(transcript.resumption(), None);
@@ -262,7 +262,7 @@ fn ack_count_too_high_ends_the_stream_and_the_session() {
 fn duplicate_stale_and_unsolicited_acks_are_harmless() {
     let mut transcript = Transcript::managed(policy());
     transcript.receives_ack(0, "");
-    transcript.sends(&["a", "b"]);
+    transcript.send_messages(&["a", "b"]);
     transcript.receives_ack(1, "acknowledged a");
     transcript.receives_ack(1, "");
     transcript.receives_ack(0, "");
@@ -270,7 +270,7 @@ fn duplicate_stale_and_unsolicited_acks_are_harmless() {
     transcript.receives_ack(1, "");
     transcript.expect_outputs(Input::ServerNotice(Notice::Resumed { handled: 7 }), "");
     transcript.expect_outputs(Input::ServerNotice(Notice::Failed(failed(None))), "");
-    transcript.sends(&["c"]);
+    transcript.send_messages(&["c"]);
     assert!(!transcript.0.is_fully_acked());
 }
 
@@ -284,7 +284,7 @@ fn counts_wrap_around() {
     for handled in [u32::MAX / 2, u32::MAX - 1] {
         transcript.receives_ack(handled, "");
     }
-    transcript.sends(&["a", "b", "c", "d"]);
+    transcript.send_messages(&["a", "b", "c", "d"]);
     transcript.receives_ack(u32::MAX, "acknowledged a");
     transcript.receives_ack(1, "acknowledged b, acknowledged c");
     transcript.expect_outputs(Input::Received, "");
@@ -298,9 +298,9 @@ fn counts_wrap_around() {
 #[test]
 fn unacked_queue_is_bounded_by_count_and_bytes() {
     let mut transcript = Transcript::managed(config::Management { unacknowledged_max: 2, ..policy() });
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     assert!(transcript.0.has_capacity());
-    transcript.sends(&["b"]);
+    transcript.send_messages(&["b"]);
     assert!(!transcript.0.has_capacity());
     transcript.receives_ack(1, "acknowledged a");
     assert!(transcript.0.has_capacity());
@@ -308,7 +308,7 @@ fn unacked_queue_is_bounded_by_count_and_bytes() {
     let mut transcript =
         Transcript::managed(config::Management { unacknowledged_bytes_max: message("a").weight(), ..policy() });
     assert!(transcript.0.has_capacity());
-    transcript.sends(&["a"]);
+    transcript.send_messages(&["a"]);
     assert!(!transcript.0.has_capacity());
     transcript.receives_ack(1, "acknowledged a");
     assert!(transcript.0.has_capacity());
@@ -326,7 +326,7 @@ fn keepalive_requests_an_ack() {
 #[test]
 fn take_unacked_returns_unacked_stanzas() {
     let mut transcript = Transcript::managed(policy());
-    transcript.sends(&["a", "b"]);
+    transcript.send_messages(&["a", "b"]);
     transcript.receives_ack(1, "acknowledged a");
     let unacked: Vec<_> = transcript.0.take_unacked().into_iter().filter_map(|stanza| stanza.id).collect();
     assert_eq!(unacked, ["b".into()]);

@@ -55,8 +55,8 @@ impl Room {
         self.list(Item { role: Some(role), ..Item::default() }).await
     }
 
-    async fn list(&self, wanted: Item) -> Result<Vec<Item>, Error> {
-        Ok(admin::Query::parse(&self.fetch(&admin::Query { items: vec![wanted] }.to_element()).await?)?.items)
+    async fn list(&self, filter: Item) -> Result<Vec<Item>, Error> {
+        Ok(admin::Query::parse(&self.fetch(&admin::Query { items: vec![filter] }.to_element()).await?)?.items)
     }
 
     /// Retracts any occupant's message (XEP-0425). `reference` is the stanza id that the room gave the message.

@@ -56,7 +56,7 @@ pub(crate) type AddressedEvent = (BareJid, RoomEvent);
 
 impl Rooms {
     /// The client's occupant address, if `room` is the bare JID of a joined room.
-    pub(crate) fn own_address(&self, room: &Jid) -> Option<Jid> {
+    pub(crate) fn own_occupant_jid(&self, room: &Jid) -> Option<Jid> {
         Some(self.0.get(&room.as_bare()?)?.address.clone().into())
     }
 
@@ -137,7 +137,7 @@ impl Rooms {
                 catch_up.buffer(received);
                 Some(Vec::new())
             }
-            _ => Some(tracked.report_live([received]).map(|event| (room.clone(), event)).collect()),
+            _ => Some(tracked.live_events([received]).map(|event| (room.clone(), event)).collect()),
         }
     }
 
@@ -182,7 +182,7 @@ impl Rooms {
             Err(error) => vec![RoomEvent::Missed { since: tracked.last_archive_id.clone().unwrap_or_default(), error }],
         };
         if is_last && let State::CatchingUp(catch_up) = std::mem::replace(&mut tracked.state, State::Joined) {
-            events.extend(tracked.report_live(catch_up.into_buffered()));
+            events.extend(tracked.live_events(catch_up.into_buffered()));
         }
         let addressed = events.into_iter().map(|event| (room.clone(), event)).collect();
         Some((room, addressed))
@@ -225,7 +225,7 @@ impl TrackedRoom {
     }
 
     /// Converts live messages into events, skipping those already read from the archive.
-    fn report_live<'a>(
+    fn live_events<'a>(
         &'a mut self,
         messages: impl IntoIterator<Item = RoomMessage> + 'a,
     ) -> impl Iterator<Item = RoomEvent> + 'a {

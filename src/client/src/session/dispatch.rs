@@ -50,7 +50,7 @@ impl Session<'_> {
     }
 
     pub(super) fn emit(&mut self, event: Event) {
-        self.connection.undelivered.push_back(event);
+        self.connection.buffered_events.push_back(event);
     }
 
     fn on_iq_request(&mut self, request: Envelope) -> Result<(), Error> {

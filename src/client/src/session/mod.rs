@@ -122,7 +122,7 @@ impl<'a> Session<'a> {
     async fn step(&mut self, ticks: &mut Option<Interval>) -> Result<bool, Error> {
         let may_read = self.may_read();
         let has_capacity = self.writer.has_capacity() && self.connection.management.has_capacity();
-        let undelivered = !self.connection.undelivered.is_empty();
+        let has_undelivered = !self.connection.buffered_events.is_empty();
         if !has_capacity || self.connection.commands.is_empty() {
             self.step_management(Input::SendQueueEmpty)?;
         }
@@ -138,7 +138,7 @@ impl<'a> Session<'a> {
             outcome = self.writer.write(), if !self.writer.is_flushed() => outcome?,
             Some(command) = self.connection.commands.recv(), if has_capacity => self.handle_command(*command)?,
             Some(answer) = self.connection.answers_rx.recv(), if has_capacity => self.send(*answer)?,
-            () = Connection::wait_for_capacity(&self.connection.events), if undelivered => self.connection.flush_events(),
+            () = Connection::wait_for_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
             () = self.connection.registry.drained.notified(), if !may_read => {}
             () = next_tick(ticks) => {
                 // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
@@ -156,7 +156,7 @@ impl<'a> Session<'a> {
 
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
-        let (events, items) = (self.connection.undelivered.len(), self.connection.registry.max_unread());
+        let (events, items) = (self.connection.buffered_events.len(), self.connection.registry.max_unread());
         (events < EVENTS_MAX && items < QUEUED_MAX)
             || (events < AWAITING_EVENTS_MAX
                 && items < QUEUED_AWAITING_MAX
@@ -173,7 +173,7 @@ impl<'a> Session<'a> {
                     (StanzaType::Presence(PresenceType::Unavailable), None) => self.connection.presence = None,
                     // XEP-0045 §7.14: the presence that leaves a room goes to the occupant's address.
                     (StanzaType::Presence(PresenceType::Unavailable), Some(to)) => {
-                        stanza.to = self.connection.rooms.own_address(to).or(stanza.to.take());
+                        stanza.to = self.connection.rooms.own_occupant_jid(to).or(stanza.to.take());
                     }
                     _ => {}
                 }

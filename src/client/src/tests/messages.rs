@@ -90,14 +90,14 @@ async fn receipts_are_sent_only_when_configured() {
 #[test]
 fn archive_id_is_the_stanza_id_assigned_by_own_account() {
     let message = stanza::chat(Jid::parse("juliet@capulet.example").expect("a JID"), "Hist!");
-    let with = |by: &str| {
+    let id_assigned_by = |by: &str| {
         let mut message = message.clone();
         let by = Jid::parse(by).expect("a JID");
         message.append(&vesta_xmpp::payload::stanza_id::StanzaId { id: "7".into(), by }.to_element());
         stanza::archive_id(&message, &BareJid::parse("juliet@capulet.example").expect("a bare JID"))
     };
-    assert_eq!(with("juliet@capulet.example").as_deref(), Some("7"));
-    assert_eq!(with("romeo@montague.example"), None);
+    assert_eq!(id_assigned_by("juliet@capulet.example").as_deref(), Some("7"));
+    assert_eq!(id_assigned_by("romeo@montague.example"), None);
 }
 
 /// The server sends its ping after the messages, so the ping's response shows that the client has read them all.

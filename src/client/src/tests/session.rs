@@ -56,14 +56,14 @@ async fn messages_are_sent_and_received() {
 async fn forged_iq_response_is_ignored() {
     let (client, _events, mut server) = ScriptedServer::with_client(config()).await;
     let query = Element::new(ns::VERSION, "query");
-    let asking = client.get(Some(jid("romeo@montague.example/garden")), &query);
+    let request = client.get(Some(jid("romeo@montague.example/garden")), &query);
     let answering = async {
         let received = server.read_empty_element().await + &server.read_until("</iq>").await;
         let id = id_of(&received);
         server.send(&format!("<iq from='tybalt@capulet.example/x' type='result' id='{id}'><query xmlns='jabber:iq:version'><name>forged</name></query></iq>")).await;
         server.send(&format!("<iq from='romeo@montague.example/garden' type='result' id='{id}'><query xmlns='jabber:iq:version'><name>true</name></query></iq>")).await;
     };
-    let (answer, ()) = tokio::join!(asking, answering);
+    let (answer, ()) = tokio::join!(request, answering);
     let answer = answer.expect("an answer").expect("a payload");
     assert_eq!(answer.child(ns::VERSION, "name").map(Element::text).as_deref(), Some("true"));
 }

@@ -31,7 +31,7 @@ impl Config {
     pub fn with_url(mut self, url: impl Into<String>) -> Self {
         match &mut self.known.transport.web {
             Some(UrlSource::Urls(urls)) => urls.push(url.into()),
-            choice => *choice = Some(UrlSource::Urls(vec![url.into()])),
+            source => *source = Some(UrlSource::Urls(vec![url.into()])),
         }
         self
     }
@@ -49,8 +49,8 @@ pub(crate) fn url_of(endpoint: &Endpoint) -> Option<String> {
     (endpoint.port == 0 && endpoint.host.contains("://")).then(|| endpoint.host.clone())
 }
 
-pub(crate) async fn endpoints(config: &Config, choice: &UrlSource) -> Result<Vec<Endpoint>, Error> {
-    let urls = match choice {
+pub(crate) async fn endpoints(config: &Config, source: &UrlSource) -> Result<Vec<Endpoint>, Error> {
+    let urls = match source {
         UrlSource::Urls(urls) => urls.clone(),
         UrlSource::Discover => discover(config).await?,
     };
@@ -99,7 +99,7 @@ async fn discover(config: &Config) -> Result<Vec<String>, Error> {
         }
     };
     let is_secure = |url: &str| url.starts_with("wss://") || url.starts_with("https://");
-    let wanted = RELATIONS.iter().filter(|(_, is_built)| *is_built);
+    let wanted = RELATIONS.iter().filter(|(_, is_supported)| *is_supported);
     let urls: Vec<_> = wanted
         .flat_map(|(wanted, _)| links.iter().filter(move |(rel, url)| rel == wanted && is_secure(url)))
         .map(|it| it.1.clone())
