@@ -105,7 +105,7 @@ impl Admin {
     }
 
     /// The virtual hosts that have enabled a provider.
-    pub(crate) fn hosts_with(&self, provider: &str) -> Vec<String> {
+    pub(crate) fn hosts_with_provider(&self, provider: &str) -> Vec<String> {
         let engine = self.router.engine();
         engine
             .settings()

@@ -38,7 +38,7 @@ const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Writes the audit entry and then runs `action`. Both run in a task, so that a caller's disconnect cannot cancel them halfway.
-    async fn audited(
+    async fn run_audited(
         &self,
         command: &'static str,
         domain: &str,
@@ -106,7 +106,7 @@ impl Administration for Service {
             }
         };
         let backend = self.0.backend.clone();
-        self.audited(name, account.domain(), input, async move { backend.administer(command).await }).await
+        self.run_audited(name, account.domain(), input, async move { backend.administer(command).await }).await
     }
 
     async fn users(&self, host: &str, after: Option<&BareJid>, limit: u32) -> Result<Vec<UserRecord>> {
@@ -127,7 +127,7 @@ impl Administration for Service {
             ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
         };
         let backend = self.0.backend.clone();
-        self.audited(name, "", input, async move { backend.run_cluster_command(command).await }).await
+        self.run_audited(name, "", input, async move { backend.run_cluster_command(command).await }).await
     }
 
     async fn call(&self, request: Bytes) -> Result<Bytes> {

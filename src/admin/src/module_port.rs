@@ -59,7 +59,7 @@ impl Server for ModulePort {
     }
 
     async fn check_may_manage(&self, account: &BareJid) -> Result<()> {
-        self.admin.check_outranks(&self.caller, account).await
+        self.admin.check_may_manage(&self.caller, account).await
     }
 
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {

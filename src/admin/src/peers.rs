@@ -33,13 +33,13 @@ pub(crate) enum Request {
 impl Admin {
     /// Sends a request to all routers, including this one, and returns their answers.
     pub(crate) async fn query_all_routers<T: DeserializeOwned>(&self, request: Request) -> Result<Vec<T>> {
-        let unreadable = |error: serde_json::Error| {
+        let on_parse_error = |error: serde_json::Error| {
             ErrorKind::Unavailable.with_detail(format!("cannot read a router's answer: {error}"))
         };
         let others = self.router.call_peers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer_locally(request), others);
-        let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(unreadable)?);
-        [serde_json::from_value(own?).map_err(unreadable)].into_iter().chain(others).collect()
+        let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(on_parse_error)?);
+        [serde_json::from_value(own?).map_err(on_parse_error)].into_iter().chain(others).collect()
     }
 
     async fn answer_locally(&self, request: Request) -> Result<Value> {
@@ -47,13 +47,13 @@ impl Admin {
             Request::Sessions { filter, from, limit } => {
                 json!(sessions::local_session_page(self, &filter, &from, limit))
             }
-            Request::CountSessions(filter) => json!(sessions::local_count(self, &filter)),
+            Request::CountSessions(filter) => json!(sessions::local_session_count(self, &filter)),
             Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
             Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
             Request::Stanzas(account) => json!(archive::local_stanzas(self, &account)),
             Request::Warnings => {
-                let named = |warning| Warning { node: self.router.config.name.clone(), ..warning };
-                json!((self.warnings)().into_iter().map(named).collect::<Vec<_>>())
+                let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
+                json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())
             }
             Request::Peers { dial } => json!(federation::local_peers(self, dial.as_deref())),
             Request::Plugins => json!(self.hub.statuses()),
@@ -71,8 +71,8 @@ impl Handler for Admin {
     }
 
     fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
-        let unreadable = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
-        let report: Report = serde_json::from_slice(report).inspect_err(unreadable).unwrap_or_default();
+        let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
+        let report: Report = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
             .then(|| entries.iter().filter_map(Entry::for_managers).collect());

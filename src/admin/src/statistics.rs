@@ -23,7 +23,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
             tracing::debug!(%error, "cannot update the statistics; some counts may be missing");
         }
     };
-    let counting = async {
+    let flush_loop = async {
         let mut day = now() / DAY_MS;
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;
@@ -38,7 +38,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
             }
         }
     };
-    let computing = async {
+    let roll_up_loop = async {
         loop {
             if let Err(error) = crate::audit::retention::apply(&admin).await {
                 tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
@@ -47,7 +47,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
             log_failure(roll_up_and_prune(&admin).await);
         }
     };
-    tokio::join!(counting, computing);
+    tokio::join!(flush_loop, roll_up_loop);
 }
 
 async fn roll_up_and_prune(admin: &Admin) -> Result<()> {

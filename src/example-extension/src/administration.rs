@@ -13,7 +13,7 @@ use vesta_server::extension::management::types::OneDomain;
 use vesta_server::extension::management::{Call, Database, Declarations, Result, Role};
 use vesta_server::extension::xmpp::{BareJid, Element};
 
-use crate::{DRAFT, Limit, NAMESPACE};
+use crate::{DRAFT_KEY, Limit, NAMESPACE};
 
 pub fn declare(it: &mut Declarations) {
     it.command("brevity.show", "GET /domains/{domain}/brevity", Role::Viewer, "Show the longest message", show);
@@ -59,12 +59,12 @@ impl Request for DeleteDraft {
 #[async_trait]
 impl Respond<DeleteDraft> for Limit {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteDraft) -> Result<()> {
-        Ok(context.write(vec![Change::DataRemove { key: DRAFT.into() }]).await?)
+        Ok(context.write(vec![Change::DataRemove { key: DRAFT_KEY.into() }]).await?)
     }
 }
 
 async fn delete_drafts(call: Call, host: BareJid) -> Result<()> {
-    for (account, _) in call.database().data_by_account(host.as_str(), DRAFT, None, 1_000).await? {
+    for (account, _) in call.database().data_by_account(host.as_str(), DRAFT_KEY, None, 1_000).await? {
         call.send(&account, DeleteDraft).await?;
     }
     Ok(())
@@ -76,7 +76,7 @@ struct Drafts;
 #[async_trait]
 impl PersonalData for Drafts {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        let Some(draft) = database.data(account, DRAFT).await? else { return Ok(()) };
+        let Some(draft) = database.data(account, DRAFT_KEY).await? else { return Ok(()) };
         export
             .add(ExportPart::Element(Element::new(NAMESPACE, "draft").with_text(String::from_utf8_lossy(&draft))))
             .await

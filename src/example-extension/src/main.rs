@@ -20,7 +20,7 @@ use vesta_server::{Builder, Extension};
 
 const NAMESPACE: &str = "urn:example:brevity";
 /// The store key under which an account's last refused message is saved as a draft.
-const DRAFT: &str = "brevity:draft";
+const DRAFT_KEY: &str = "brevity:draft";
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
@@ -87,7 +87,7 @@ impl Hook<OutboundMessage> for Limit {
             return Flow::Continue;
         };
         let draft = String::from_iter(body.chars().take(1_000));
-        if let Err(error) = context.write(vec![Change::DataPut { key: DRAFT.into(), value: draft.into() }]).await {
+        if let Err(error) = context.write(vec![Change::DataPut { key: DRAFT_KEY.into(), value: draft.into() }]).await {
             return Flow::Reject(error.into());
         }
         self.refused.inc();

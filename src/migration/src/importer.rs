@@ -127,14 +127,14 @@ impl Importer {
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
             room_key = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
             let writer = runtime.block_on(store.import_writer(options.source.clone(), options.now))?;
-            let writing = BatchWriter {
+            let batch_writer = BatchWriter {
                 runtime: runtime.clone(),
                 writer,
                 report: Report::default(),
                 rejected: Default::default(),
             };
             let (sender, batches) = sync_channel(1);
-            writer_thread = Some((sender, std::thread::spawn(move || writing.run(batches))));
+            writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
         }
         let (report, batch, batch_bytes, passwords, settings) = Default::default();
         Ok(Self {
@@ -330,8 +330,8 @@ impl Importer {
     /// Writes the rows that were read before an error. The accounts stay marked as unfinished.
     pub fn abort(mut self) -> Result<Report> {
         self.flush()?;
-        if let Some(writing) = self.join_writer()? {
-            self.report.merge(writing.report);
+        if let Some(batch_writer) = self.join_writer()? {
+            self.report.merge(batch_writer.report);
         }
         Ok(self.report)
     }

@@ -186,8 +186,8 @@ impl Default for Rule {
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), String> {
     let mut seen = BTreeSet::new();
     for name in names {
-        let is_plain = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
-        if !(1..=64).contains(&name.len()) || !name.bytes().all(is_plain) {
+        let is_name_byte = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit() || b"-_".contains(&it);
+        if !(1..=64).contains(&name.len()) || !name.bytes().all(is_name_byte) {
             return Err(format!("a {kind} name must be 1 to 64 lower-case letters, digits, - and _, not {name:?}"));
         }
         if !seen.insert(name) {
@@ -215,8 +215,8 @@ impl Plugin {
         if Selector::new(&self.kinds, &self.senders, &self.recipients)?.groups().next().is_some() {
             return Err("only rules can select by group".into());
         }
-        let is_bounded = (Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0);
-        is_bounded.then_some(()).ok_or_else(|| "the timeout must be 1 ms to 10 s".into())
+        let is_timeout_in_range = (Duration::from_millis(1)..=Duration::from_secs(10)).contains(&self.timeout.0);
+        is_timeout_in_range.then_some(()).ok_or_else(|| "the timeout must be 1 ms to 10 s".into())
     }
 }
 

@@ -61,8 +61,8 @@ impl EditedText {
 
     /// Maps a position in the original to the new text. A position inside a change maps to the change's start, or to its end if `is_end`.
     pub(crate) fn map_position(&self, position: usize, is_end: bool) -> usize {
-        let begun = self.changes.partition_point(|[before, _]| before.start < position);
-        match self.changes[..begun].last() {
+        let changes_before = self.changes.partition_point(|[before, _]| before.start < position);
+        match self.changes[..changes_before].last() {
             None => position,
             Some([before, after]) if position >= before.end => after.end.saturating_add(position - before.end),
             Some([_, after]) if is_end => after.end,
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_and_guessed_changes_move_positions_alike() {
+    fn replacements_and_diffs_map_positions_identically() {
         let original = "> é secret\nno secret";
         let known = EditedText::from_replacements(original, &[5..11, 15..21], "*", 100).unwrap();
         assert_eq!(known.text, "> é *\nno *");

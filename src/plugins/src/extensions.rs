@@ -101,12 +101,12 @@ impl Extensions {
     ) -> Decision {
         for rule in &self.rules {
             let is_direct = rule.selector.matches(&stanza, &self.hub);
-            let is_exception =
+            let exempts_all_recipients =
                 || real_recipients.iter().all(|it| rule.selector.matches_with_recipient(&stanza, Some(it), &self.hub));
             if rule.rule.action == Action::Allow
                 && !is_direct
                 && !real_recipients.is_empty()
-                && is_exception()
+                && exempts_all_recipients()
                 && rule.matched_text(&stanza).is_some()
             {
                 break;
@@ -114,14 +114,14 @@ impl Extensions {
             let is_selected = is_direct
                 || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
-            let (is_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
+            let (was_already_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
             let recipient = recipient.map_or("", |it| it.as_str());
-            if !is_applied {
+            if !was_already_applied {
                 rule.record_match(&stanza, recipient, &matched, &self.hub);
             }
             match rule.rule.action {
                 Action::Allow | Action::AutoAccept => break,
-                _ if is_applied => {}
+                _ if was_already_applied => {}
                 Action::Report => self.observe(EventKind::Report, &|| {
                     let (rule, sender) = (rule.rule.name.clone(), address(&stanza.from));
                     vec![("rule", rule), ("sender", sender), ("recipient", recipient.into()), ("body", matched.clone())]
@@ -138,9 +138,9 @@ impl Extensions {
     /// The users to whom a room may relay the stanza. Empty unless a plug-in or an `allow` rule may depend on them.
     fn relay_targets(&self, stanza: &Envelope) -> Vec<Jid> {
         let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_host(to.domain()));
-        let exceptions =
+        let allow_rules =
             self.rules.iter().filter(|it| it.rule.action == Action::Allow && !it.rule.recipients.is_empty());
-        let mut selectors = exceptions.map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
+        let mut selectors = allow_rules.map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
         match may_be_room && selectors.any(|it| it.matches_sender(stanza, &self.hub)) {
             true => relay_targets(stanza),
             false => Vec::new(),
@@ -259,8 +259,8 @@ impl Module for Extensions {
 #[async_trait]
 impl Hook<InboundSubscription> for Extensions {
     fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
-        let mut deciding = self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));
-        deciding.find(|it| it.matches(stanza, &self.hub)).is_some_and(|it| it.rule.action == Action::AutoAccept)
+        let mut deciding_rules = self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));
+        deciding_rules.find(|it| it.matches(stanza, &self.hub)).is_some_and(|it| it.rule.action == Action::AutoAccept)
     }
 
     /// Approves the request in advance (RFC 6121 §3.4), so that the engine answers it.

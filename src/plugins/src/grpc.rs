@@ -277,14 +277,14 @@ impl Client {
         // Some servers send their response headers only with the first message.
         self.hub.record_outcome(&self.config.name, false, None);
         let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue(&self.config.name));
-        let (mut sent, mut is_unread) = (0, false);
+        let (mut sent, mut is_last_event_unread) = (0, false);
         let send = async {
             while let Ok(slot) = sender.reserve().await {
-                is_unread = false;
+                is_last_event_unread = false;
                 let event = queue.next().await;
                 let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
                 slot.send(proto::Event { r#type: event.kind.name().into(), time: event.time, data });
-                (sent, is_unread) = (sent + 1, true);
+                (sent, is_last_event_unread) = (sent + 1, true);
             }
             // Wait for `receive`, which returns the reason why the stream ended.
             std::future::pending().await
@@ -310,7 +310,7 @@ impl Client {
         // A plug-in that rejects the stream has read none of the events sent on it.
         let refusals = [Code::Unimplemented, Code::Unauthenticated, Code::PermissionDenied];
         let is_refused = outcome.as_ref().is_err_and(|status| refusals.contains(&status.code()));
-        metrics::count_dropped("event", if is_refused { sent } else { u64::from(is_unread) });
+        metrics::count_dropped("event", if is_refused { sent } else { u64::from(is_last_event_unread) });
         outcome
     }
 }

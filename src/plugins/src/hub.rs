@@ -27,9 +27,9 @@ pub struct Event {
 
 /// Limits each account's events once a queue is half full, so that one account cannot fill the queue.
 #[derive(Debug, Default)]
-pub struct FairShare(HashMap<String, u32>);
+pub struct PerAccountEventLimit(HashMap<String, u32>);
 
-impl FairShare {
+impl PerAccountEventLimit {
     /// The maximum number of events from one account while a queue is more than half full.
     const EVENTS_PER_ACCOUNT_MAX: u32 = 100;
 
@@ -101,14 +101,14 @@ impl Default for Hub {
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     events: Mutex<VecDeque<Event>>,
-    fair_share: Mutex<FairShare>,
+    per_account_limit: Mutex<PerAccountEventLimit>,
     not_empty: Notify,
 }
 
 impl Queue {
     fn push(&self, event: Event) {
         let mut events = self.events.lock();
-        if !self.fair_share.lock().admits(&event, events.len(), QUEUED_MAX) {
+        if !self.per_account_limit.lock().admits(&event, events.len(), QUEUED_MAX) {
             return metrics::count_dropped("event", 1);
         }
         if events.len() >= QUEUED_MAX {
@@ -239,7 +239,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_events_leaves_room_for_other_accounts() {
+    fn event_flood_from_one_account_does_not_evict_other_accounts_events() {
         let (queue, event) = (Queue::default(), |sender: String| Event {
             kind: EventKind::OfflineMessage,
             time: 0,

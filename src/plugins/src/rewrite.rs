@@ -55,7 +55,7 @@ pub(crate) fn rewrite_texts(
 }
 
 fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> TextChange) -> Element {
-    let (mut nodes, mut first) = (Vec::new(), [("body", None), ("subject", None)]);
+    let (mut nodes, mut first_edits) = (Vec::new(), [("body", None), ("subject", None)]);
     for node in parent.nodes() {
         let Node::Element(child) = node else {
             nodes.push(node.clone());
@@ -73,7 +73,7 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
             nodes.push(Node::Element(
                 edited.as_ref().map_or_else(|| child.clone(), |it| child.without_content().with_text(&it.text)),
             ));
-            if let Some((_, slot)) = first.iter_mut().find(|(name, _)| child.is(ns::CLIENT, name)) {
+            if let Some((_, slot)) = first_edits.iter_mut().find(|(name, _)| child.is(ns::CLIENT, name)) {
                 slot.get_or_insert(edited.unwrap_or_default());
             }
         } else {
@@ -85,7 +85,7 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
             }));
         }
     }
-    let [body, subject] = first.map(|(_, edited)| edited.unwrap_or_default());
+    let [body, subject] = first_edits.map(|(_, edited)| edited.unwrap_or_default());
     nodes.into_iter().fold(parent.without_content(), |parent, node| match node {
         Node::Element(child) if POSITIONAL_NAMESPACES.contains(&child.namespace()) => {
             parent.with_child(with_mapped_positions(&child, &body, &subject))
@@ -98,11 +98,11 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
 /// An element with its positions adjusted to the new texts.
 fn with_mapped_positions(element: &Element, body: &EditedText, subject: &EditedText) -> Element {
     let edited = if element.is(FALLBACK, "subject") { subject } else { body };
-    let moved_start = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
+    let with_mapped_attributes = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
         let position = element.attribute(name).and_then(|position| position.parse().ok());
         copy.with_optional(name, position.map(|position| edited.map_position(position, name == "end").to_string()))
     });
-    element.nodes().iter().fold(moved_start, |copy, node| match node {
+    element.nodes().iter().fold(with_mapped_attributes, |copy, node| match node {
         Node::Element(child) if child.namespace() == element.namespace() => {
             copy.with_child(with_mapped_positions(child, body, subject))
         }

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_is_masked_wherever_and_however_it_is_shown() {
+    fn card_number_is_masked_in_every_visible_text_and_with_any_separator() {
         let places = [
             "<body>é N!</body>",
             "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='a@b'><reason>N</reason></invite></x>",
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mask_moves_the_positions_of_a_quotation() {
+    fn masking_adjusts_the_fallback_range_of_a_quotation() {
         let reply = |number: &str, end| {
             format!(
                 "<fallback xmlns='urn:xmpp:fallback:0'><body start='0' end='{end}'/></fallback><body>&gt; {number}&#10;Do not</body>"

@@ -66,8 +66,8 @@ pub(crate) fn all_text(element: &Element) -> String {
 /// Renders XHTML as plain text, with `separator` for line breaks and between blocks. Link targets and descriptions go to `attribute_text`,
 /// so that they do not interrupt the running text.
 fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_text: &mut String) {
-    let edge = if INLINE_ELEMENTS.contains(&element.name()) { "" } else { separator };
-    out.push_str(edge);
+    let boundary = if INLINE_ELEMENTS.contains(&element.name()) { "" } else { separator };
+    out.push_str(boundary);
     for node in element.nodes() {
         match node {
             Node::Element(child) => render_xhtml(child, separator, out, attribute_text),
@@ -77,7 +77,7 @@ fn render_xhtml(element: &Element, separator: &str, out: &mut String, attribute_
     for text in ["alt", "title", "href"].into_iter().filter_map(|name| element.attribute(name)) {
         attribute_text.extend([" ", text]);
     }
-    out.push_str(edge);
+    out.push_str(boundary);
 }
 
 /// Returns an XHTML body as plain text twice, with line breaks as spaces and without them, because a break can separate two words or split

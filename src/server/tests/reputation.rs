@@ -100,7 +100,7 @@ impl Drop for Redis {
     }
 }
 
-async fn counts_failures(reputation: &dyn ReputationStore) {
+async fn assert_counts_failures(reputation: &dyn ReputationStore) {
     let (juliet, nurse) = (account("juliet"), account("nurse"));
     assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures::default()));
     for times in 1..=3 {
@@ -116,7 +116,7 @@ async fn counts_failures(reputation: &dyn ReputationStore) {
 }
 
 /// Checks that failed logins expire. `reputation` must have a short expiry time.
-async fn forgets_failures(reputation: &dyn ReputationStore) {
+async fn assert_failures_expire(reputation: &dyn ReputationStore) {
     let juliet = account("juliet");
     reputation.record_failure(OTHER_ADDRESS, &juliet).await.expect("the store responds");
     while reputation.failures(OTHER_ADDRESS, &juliet).await != Ok(Failures::default()) {
@@ -124,11 +124,11 @@ async fn forgets_failures(reputation: &dyn ReputationStore) {
     }
 }
 
-async fn keeps_bans(reputation: &dyn ReputationStore) {
+async fn assert_bans_are_stored_and_expire(reputation: &dyn ReputationStore) {
     reputation.ban(ADDRESS, HOUR).await.expect("the store responds");
     reputation.ban(OTHER_ADDRESS, SHORT_TTL).await.expect("the store responds");
     let bans = async || reputation.exchange(&[]).await.expect("the store responds").bans;
-    assert!(bans().await.get(&ADDRESS).is_some_and(|left| (HOUR / 2..=HOUR).contains(left)));
+    assert!(bans().await.get(&ADDRESS).is_some_and(|remaining| (HOUR / 2..=HOUR).contains(remaining)));
     while bans().await.contains_key(&OTHER_ADDRESS) {
         tokio::time::sleep(SHORT_TTL / 10).await;
     }
@@ -138,18 +138,18 @@ async fn keeps_bans(reputation: &dyn ReputationStore) {
 
 #[tokio::test]
 async fn in_memory_reputation_tracks_failures_and_bans() {
-    counts_failures(&LocalReputation::default()).await;
-    forgets_failures(&LocalReputation::new(SHORT_TTL)).await;
-    keeps_bans(&LocalReputation::default()).await;
+    assert_counts_failures(&LocalReputation::default()).await;
+    assert_failures_expire(&LocalReputation::new(SHORT_TTL)).await;
+    assert_bans_are_stored_and_expire(&LocalReputation::default()).await;
 }
 
 #[tokio::test]
 async fn redis_reputation_tracks_failures_and_bans() {
     let redis = Redis::start();
     let reputation = redis.reputation("cm-1", HOUR).await;
-    counts_failures(&reputation).await;
-    keeps_bans(&reputation).await;
-    forgets_failures(&redis.reputation("cm-2", SHORT_TTL).await).await;
+    assert_counts_failures(&reputation).await;
+    assert_bans_are_stored_and_expire(&reputation).await;
+    assert_failures_expire(&redis.reputation("cm-2", SHORT_TTL).await).await;
 }
 
 #[tokio::test]
@@ -203,7 +203,7 @@ async fn sentinel_finds_the_primary_before_and_after_failover() {
     let reputation =
         connect(&format!("redis+sentinel://127.0.0.1:{},127.0.0.1:{}/main", free_port(), sentinel.port), "cm-1", HOUR)
             .await;
-    counts_failures(&reputation).await;
+    assert_counts_failures(&reputation).await;
     drop(old);
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
@@ -232,8 +232,8 @@ async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
     }
     let owner = nodes.iter().position(|node| node.cli("ZCARD {vesta}:bans") == "0\n").expect("one node has the slot");
     let reputation = nodes[owner].reputation("cm-1", HOUR).await;
-    counts_failures(&reputation).await;
-    keeps_bans(&reputation).await;
+    assert_counts_failures(&reputation).await;
+    assert_bans_are_stored_and_expire(&reputation).await;
     drop(nodes.remove(owner));
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     // A pipeline can still be redirected while the nodes agree on the new primary.

@@ -31,7 +31,7 @@ impl Admin {
             return Err(refused());
         };
         self.login_succeeded(attempt).await?;
-        Ok(Caller::of_account(&account, grant, Some(generation), via))
+        Ok(Caller::for_account(&account, grant, Some(generation), via))
     }
 
     /// Compares a shared secret, with the same throttle as for passwords.

@@ -68,7 +68,7 @@ impl Caller {
         Self { name: name.into(), account: None, grant: Grant::ALL, via, generation: None, token: None }
     }
 
-    pub(crate) fn of_account(
+    pub(crate) fn for_account(
         account: &BareJid,
         grant: Grant,
         generation: Option<Generation>,
@@ -99,7 +99,7 @@ impl Admin {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
         let generation = self.check_access(account, None).await?;
         let is_allowed = generation.is_some() || self.check_host(account.domain()).is_err();
-        Ok(is_allowed.then(|| Caller::of_account(account, grant, generation, via)))
+        Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }
 
     /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.

@@ -88,7 +88,7 @@ impl Admin {
     }
 
     /// Fails if `account` has more rights than the caller, who then must not change or create it.
-    pub(crate) async fn check_outranks(&self, caller: &Caller, account: &BareJid) -> Result<()> {
+    pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if caller.grant == Grant::ALL {
             return Ok(());
         }

@@ -89,7 +89,7 @@ impl Admin {
         Err(expired())
     }
 
-    async fn touch(&self, token: &StoredToken) -> Result<()> {
+    async fn update_last_used(&self, token: &StoredToken) -> Result<()> {
         if token.used_at + TOUCH_INTERVAL_MS < now() {
             self.store.touch_token(&token.hash, now()).await?;
         }
@@ -109,7 +109,7 @@ impl Admin {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired)?;
             generation = Some(self.check_access(account, token.generation).await?.ok_or_else(expired)?);
         }
-        self.touch(&token).await?;
+        self.update_last_used(&token).await?;
         let StoredToken { hash, name, account, expires_at, .. } = token;
         let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
         let token = Some(ParentToken { hash, expires_at, depth });
@@ -134,14 +134,14 @@ impl Admin {
             return Err(expired());
         }
         if is_user_action {
-            self.touch(&session).await?;
+            self.update_last_used(&session).await?;
         }
         let grant = match session.name.starts_with(EXTERNAL_ROLE_PREFIX) {
             true if self.has_provider(account, oidc::NAME) => Some(Grant::from_stored(&session.role)?),
             true => None,
             false => self.grant_of(account).await?,
         };
-        Ok(Caller::of_account(account, grant.ok_or_else(expired)?, Some(generation), "console"))
+        Ok(Caller::for_account(account, grant.ok_or_else(expired)?, Some(generation), "console"))
     }
 
     async fn has_administrator(&self) -> Result<bool> {

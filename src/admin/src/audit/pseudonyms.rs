@@ -54,8 +54,8 @@ impl<'a> ErasureScope<'a> {
 pub(crate) async fn apply(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
     let mut random = [0; 8];
     aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
-    let fresh = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
-    let pseudonym = admin.store.begin_erasure(account, &fresh, now()).await?;
+    let new_pseudonym = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
+    let pseudonym = admin.store.begin_erasure(account, &new_pseudonym, now()).await?;
     let erasure = Erasure { account, pseudonym: &pseudonym, default_domain: &admin.config.default_domain };
     let (mut next, mut remaining) = (Some(0), 0);
     while let Some(after) = next {
@@ -113,8 +113,8 @@ impl Erasure<'_> {
         let (mut entry, mut input) = (old.clone(), serde_json::from_str::<Input>(&old.input).unwrap_or_default());
         for index in matching {
             let field = subjects[index].field.clone();
-            if let Some(spelling) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {
-                replace_quoted(&mut entry.outcome, &spelling, self.pseudonym);
+            if let Some(original_text) = self.replace_subject(&mut entry.actor, &mut input, &mut subjects, index) {
+                replace_quoted(&mut entry.outcome, &original_text, self.pseudonym);
             }
             match field {
                 Some(field) => erase_personal_fields(&mut entry, &mut input, &subjects, &field),
@@ -123,7 +123,7 @@ impl Erasure<'_> {
         }
         // The address would reveal the pseudonym if it stayed elsewhere in the same entry.
         for (field, value) in &mut input {
-            for text in free_texts(field, value, &subjects) {
+            for text in strings_without_subjects(field, value, &subjects) {
                 mentions::replace(text, self.account, self.pseudonym);
             }
         }
@@ -152,14 +152,14 @@ impl Erasure<'_> {
             Some(field) => strings_mut(input.get_mut(field)?).into_iter().nth(item)?,
             None => Some(actor).filter(|actor| *actor != ERASED)?,
         };
-        let spelling = text.get(bytes.clone())?.to_owned();
-        let new = if spelling.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
+        let original_text = text.get(bytes.clone())?.to_owned();
+        let new = if original_text.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
         text.replace_range(bytes.clone(), &new);
-        let moved = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
+        let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
         for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
-            other.bytes = moved(other.bytes.start)..moved(other.bytes.end);
+            other.bytes = shift_offset(other.bytes.start)..shift_offset(other.bytes.end);
         }
-        Some(spelling)
+        Some(original_text)
     }
 
     /// Erases a token's name from the entry if it contains the account's user name.
@@ -181,7 +181,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
     let rows =
         PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
     for field in rows.flat_map(|(.., fields)| *fields) {
-        for text in input.get_mut(*field).map(|value| free_texts(field, value, subjects)).unwrap_or_default() {
+        for text in input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default() {
             replace_quoted(&mut entry.outcome, text, ERASED);
             let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
             text.replace_range(key.., ERASED);
@@ -190,7 +190,7 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
 }
 
 /// The strings of an input field that do not contain the address of one of the entry's subjects.
-fn free_texts<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
+fn strings_without_subjects<'v>(field: &str, value: &'v mut Value, subjects: &[Subject]) -> Vec<&'v mut String> {
     let in_field = subjects.iter().filter(|subject| subject.field.as_deref() == Some(field));
     let taken = std::collections::BTreeSet::from_iter(in_field.map(|subject| subject.item));
     strings_mut(value).into_iter().enumerate().filter(|(item, _)| !taken.contains(item)).map(|(_, text)| text).collect()

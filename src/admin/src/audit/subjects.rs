@@ -141,12 +141,12 @@ fn find_in_request(xml: &str, domain: &str) -> Vec<AddressMatch> {
 
 /// Parses the range `part` of `text` as an account. If `domain` is given, a bare user name is accepted too.
 fn parse_address(text: &str, part: Range<usize>, domain: Option<&str>) -> Option<AddressMatch> {
-    let spelling = text[part.clone()].trim();
+    let address_text = text[part.clone()].trim();
     let start = part.end - text[part].trim_start().len();
-    let bare = spelling.split('/').next()?;
+    let bare = address_text.split('/').next()?;
     let account = match domain {
         Some(domain) if !bare.contains('@') => BareJid::parse(&format!("{bare}@{domain}")),
         _ => BareJid::parse(bare),
     };
-    Some((account.ok().filter(|account| account.local().is_some())?, start..start + spelling.len()))
+    Some((account.ok().filter(|account| account.local().is_some())?, start..start + address_text.len()))
 }

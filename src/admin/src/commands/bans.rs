@@ -21,7 +21,7 @@ pub(super) fn register(registry: &mut Registry) {
         "Ban address. New connections are refused, and open ones stay.",
         ban,
     );
-    registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift).effect = Effect::Change;
+    registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift_ban).effect = Effect::Change;
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -77,6 +77,6 @@ async fn ban(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
     done(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
 }
 
-async fn lift(call: Call, network: Network) -> Result<Done> {
+async fn lift_ban(call: Call, network: Network) -> Result<Done> {
     done(format!("{} is not banned.", network.ban_until(&call, now()).await?))
 }

@@ -128,7 +128,7 @@ fn current_values(call: &Call, domain: &Domain, provider: &str) -> Result<Value>
     let settings = call.identity_settings(domain.as_str())?;
     let mut values = if provider == ldap::NAME { json!(settings.ldap) } else { json!(settings.oidc) };
     values["administrators"] = values["roles"]["administrator"].take();
-    values["logins"] = call.hosts_with(provider).contains(&domain.to_string()).into();
+    values["logins"] = call.hosts_with_provider(provider).contains(&domain.to_string()).into();
     for value in values.as_object_mut().into_iter().flat_map(|values| values.values_mut()) {
         if let Value::Bool(is_on) = *value {
             *value = json!(if is_on { Switch::On } else { Switch::Off });
@@ -265,7 +265,7 @@ async fn status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
 }
 
 async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
-    if !call.hosts_with(ldap::NAME).contains(&domain.to_string()) {
+    if !call.hosts_with_provider(ldap::NAME).contains(&domain.to_string()) {
         return Err(ErrorKind::Conflict.with_detail(format!("\"ldap\" is not among the providers of {domain}")));
     }
     directory::synchronize(&call.admin, domain.as_str()).await

@@ -100,7 +100,7 @@ async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Resu
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot erase your own account; ask another administrator"));
     }
-    let options = Options { keep_conversations, audit_reach: ErasureScope::of(&call.caller) };
+    let options = Options { keep_conversations, audit_scope: ErasureScope::of(&call.caller) };
     done(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
 }
 

@@ -172,7 +172,7 @@ pub(crate) struct Count {
     users: u64,
 }
 
-pub(crate) fn local_count(admin: &Admin, filter: &Filter) -> Count {
+pub(crate) fn local_session_count(admin: &Admin, filter: &Filter) -> Count {
     let (mut sessions, mut users) = (0, HashSet::new());
     filter.visit(admin, |view| {
         sessions += 1;

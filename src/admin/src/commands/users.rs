@@ -279,7 +279,7 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
         Provider::Oidc => vesta_identity::oidc::NAME,
         Provider::Plugin => "plugin",
     };
-    if !call.hosts_with(provider).iter().any(|host| host == account.domain()) {
+    if !call.hosts_with_provider(provider).iter().any(|host| host == account.domain()) {
         return Err(invalid(format!("{provider} is not among the providers of {}", account.domain())));
     }
     let password = match (provider, password) {

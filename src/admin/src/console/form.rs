@@ -137,9 +137,9 @@ fn render_form(
         if command.name.ends_with(".create") && field.is_kept_if_missing() {
             control.blank = "Default";
         }
-        let is_subject = command.path.contains(&format!("{{{}}}", field.name));
+        let is_path_parameter = command.path.contains(&format!("{{{}}}", field.name));
         // After an error, the field stays editable so that the user can correct it.
-        if is_subject && !control.value.is_empty() && error.is_none() {
+        if is_path_parameter && !control.value.is_empty() && error.is_none() {
             control.kind = "fixed";
         }
         if field.name == "domain" && control.kind != "fixed" && request.caller.grant.domain.is_none() {

@@ -181,7 +181,7 @@ pub(super) struct LoginView {
 
 impl LoginView {
     pub(super) fn new(admin: &Admin) -> Self {
-        Self { providers: admin.hosts_with(vesta_identity::oidc::NAME), ..Self::default() }
+        Self { providers: admin.hosts_with_provider(vesta_identity::oidc::NAME), ..Self::default() }
     }
 }
 
@@ -194,10 +194,10 @@ pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
 pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'static str> {
     let (origin, host) = (header_text(headers, header::ORIGIN), header_text(headers, header::HOST));
     let name = host.rsplit_once(':').filter(|(_, port)| !port.contains(']')).map_or(host, |(name, _)| name);
-    let is_plain_allowed =
+    let is_plain_http_allowed =
         ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
     match origin {
-        _ if is_plain_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
+        _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
         _ if origin.starts_with("http:") => Err(invalid(
             "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address",
         )),

@@ -337,11 +337,11 @@ mod tests {
     fn pages_name_only_existing_commands_and_fields() {
         for page in PAGES {
             for panel in page.panels {
-                let shown = command(panel.command).unwrap();
+                let panel_command = command(panel.command).unwrap();
                 assert!(
-                    shown.is_read() && panel.filters.iter().all(|name| shown.input(name).is_some()),
+                    panel_command.is_read() && panel.filters.iter().all(|name| panel_command.input(name).is_some()),
                     "{}",
-                    shown.name
+                    panel_command.name
                 );
                 for action in [page.actions, panel.actions, panel.row_actions, panel.bulk_actions].concat() {
                     let action = command(action).unwrap();

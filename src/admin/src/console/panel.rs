@@ -59,7 +59,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
     let arguments: Pairs =
         context.iter().cloned().chain(filters).filter(|(name, _)| command.input(name).is_some()).collect();
     let link = |label: &str, href| Link { label: label.into(), href, class: "" };
-    let this_page = |extra: Option<(&str, &str)>| {
+    let page_url = |extra: Option<(&str, &str)>| {
         let kept = request
             .parameters
             .iter()
@@ -77,9 +77,9 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
         {
             Ok(output) => {
                 view.fill(request, command, panel, &context, &output);
-                view.footer.extend(request.get(&cursor).map(|_| link("First page", this_page(None))));
+                view.footer.extend(request.get(&cursor).map(|_| link("First page", page_url(None))));
                 view.footer
-                    .extend(output["next"].as_str().map(|next| link("Next page", this_page(Some((&cursor, next))))));
+                    .extend(output["next"].as_str().map(|next| link("Next page", page_url(Some((&cursor, next))))));
                 let has_rows = output["items"].as_array().is_some_and(|items| !items.is_empty());
                 if has_rows && page.path != "/" {
                     view.footer.push(link("Export CSV", url(&format!("/export/{}", command.name), arguments)));
@@ -89,7 +89,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
             Err(error) => (view.error, view.failure) = (as_sentence(&error.detail), Some(error)),
         }
     } else if panel.filters.is_empty() {
-        view.footer.push(link("Show (recorded in the audit log)", this_page(Some((&show_parameter, "1")))));
+        view.footer.push(link("Show (recorded in the audit log)", page_url(Some((&show_parameter, "1")))));
     }
     let form_values = if command.is_list { context.clone() } else { merge_row(&context, &facts) };
     view.actions = panel

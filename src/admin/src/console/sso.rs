@@ -41,7 +41,7 @@ fn login_error(failure: Failure) -> Error {
 
 async fn provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
-    if !admin.hosts_with(oidc::NAME).iter().any(|host| host == domain) {
+    if !admin.hosts_with_provider(oidc::NAME).iter().any(|host| host == domain) {
         return Err(missing("single sign-on for this domain, or the login has expired"));
     }
     Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid)
@@ -82,20 +82,20 @@ struct RedirectPage<'a> {
 }
 
 /// Returns the caller for an OpenID user, and whether the caller's role comes from the provider's groups.
-async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
+async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, bool)> {
     let (account, engine) = (&user.identity.account, admin.router.engine().clone());
     let role = user.role.and_then(|role| serde_json::from_value(role.into()).ok());
-    let mapped = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
+    let group_grant = role.map(|role| Grant { role, domain: admin.role_scope(domain).map(Into::into) });
     let (stored_role, no_role) = (admin.store.sso_role(account).await?, || {
         ErrorKind::Forbidden.with_detail(format!("{account} has no role in this console"))
     });
     // A failed login creates no account.
-    if mapped.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
+    if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
     let lookup = engine.login_policy(domain).ok_or_else(|| missing("such domain"))?.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
-    let role = mapped.as_ref().map(Grant::to_stored);
+    let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
         // Only console sessions use this role, so no session has to end when the account gets it for the first time.
         if stored_role.is_some() {
@@ -105,10 +105,10 @@ async fn caller_of(admin: &Admin, domain: &str, user: &User) -> Result<(Caller, 
         admin.store.set_sso_role(account, role.as_ref()).await?;
     }
     let own_grant = admin.grant_of(account).await?;
-    let mapped = mapped.filter(|mapped| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(mapped)));
-    let is_role_external = mapped.is_some();
+    let group_grant = group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
+    let is_role_external = group_grant.is_some();
     Ok((
-        Caller::of_account(account, mapped.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),
+        Caller::for_account(account, group_grant.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),
         is_role_external,
     ))
 }
@@ -138,7 +138,7 @@ pub(super) async fn finish_login(
             )
             .await
             .map_err(login_error)?;
-        let (caller, is_role_external) = caller_of(&admin, domain, &user).await?;
+        let (caller, is_role_external) = caller_for_user(&admin, domain, &user).await?;
         let session =
             start_session(&admin, &caller, is_role_external, client.0, cookie_attributes(&admin, &headers)?).await?;
         let cookies =

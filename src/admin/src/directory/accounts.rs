@@ -53,11 +53,11 @@ pub(super) async fn apply<'a>(
         Some(link) => link.as_ref() != Some(&user.identity.record()),
         None => to_create.contains(account),
     });
-    let work = to_disable
+    let updates = to_disable
         .map(|(account, _)| (account, None))
         .chain(changed.map(|(account, user)| (account, Some(&user.identity))));
-    let work: Vec<_> = work.map(|(account, identity)| update(admin, account, identity)).collect();
-    let (mut outcomes, mut unowned) = (stream::iter(work).buffered(CONCURRENCY), BTreeSet::new());
+    let updates: Vec<_> = updates.map(|(account, identity)| update(admin, account, identity)).collect();
+    let (mut outcomes, mut unowned) = (stream::iter(updates).buffered(CONCURRENCY), BTreeSet::new());
     while let Some((account, outcome)) = outcomes.next().await {
         match report.record_failure(account, outcome) {
             Some(true) => report.updated += 1,

@@ -137,8 +137,8 @@ async fn apply_room(
         added.clear();
         return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
     };
-    let (none, was_added) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
-    let members = members.unwrap_or(&none);
+    let (no_members, was_added) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
+    let members = members.unwrap_or(&no_members);
     let leaving = affiliations.iter().filter(|(account, affiliation)| {
         **affiliation == Affiliation::Member && was_added(account) && !members.contains(account)
     });

@@ -67,7 +67,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let mut due = Vec::new();
-        for host in admin.hosts_with(ldap::NAME).into_iter().filter(|_| admin.router.feature_level() > 0) {
+        for host in admin.hosts_with_provider(ldap::NAME).into_iter().filter(|_| admin.router.feature_level() > 0) {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
             if last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {

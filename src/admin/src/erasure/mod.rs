@@ -29,7 +29,7 @@ const PRUNE_BATCH_SIZE: u32 = 2_000;
 pub(crate) struct Options<'a> {
     /// Whether other accounts, rooms and nodes keep the account's messages and items.
     pub(crate) keep_conversations: bool,
-    pub(crate) audit_reach: audit::pseudonyms::ErasureScope<'a>,
+    pub(crate) audit_scope: audit::pseudonyms::ErasureScope<'a>,
 }
 
 /// Counts of the data that an erasure deleted, and of the data that it had to keep.
@@ -64,6 +64,6 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         erasure.messages += messages::erase(admin, &call, account).await?;
     }
     records::erase(admin, account).await?;
-    let audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_reach).await?;
+    let audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_scope).await?;
     Ok(Report { existed, erasure, roster_entries, audit_entries_left, is_purged: admin.store.purge_deleted().await? })
 }

@@ -99,10 +99,10 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
 async fn list(call: &Call) -> Result<Reply> {
     let mut rooms = Vec::new();
     for row in call.list("room.list", json!({ "domain": call.domain })).await? {
-        let is_found = [localpart(&row["room"]), &text_of(&row["title"])]
+        let matches_search = [localpart(&row["room"]), &text_of(&row["title"])]
             .iter()
             .any(|text| matches(call.parameter("search"), text));
-        if is_found && (row["public"] == true || call.parameter("type") == Some("all")) {
+        if matches_search && (row["public"] == true || call.parameter("type") == Some("all")) {
             rooms.extend(crate::error::optional(show(call, &row).await)?);
         }
     }
@@ -199,10 +199,10 @@ async fn set_affiliation(call: &Call, room: &str, affiliation: &str, users: &[St
 }
 
 async fn replace_affiliates(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
-    let mut surplus = users_with_affiliation(call, room, affiliation).await?;
-    surplus.retain(|holder| !users.iter().any(|user| user == holder || call.account(user).to_lowercase() == *holder));
+    let mut to_remove = users_with_affiliation(call, room, affiliation).await?;
+    to_remove.retain(|holder| !users.iter().any(|user| user == holder || call.account(user).to_lowercase() == *holder));
     set_affiliation(call, room, affiliation, users).await?;
-    set_affiliation(call, room, "none", &surplus).await
+    set_affiliation(call, room, "none", &to_remove).await
 }
 
 async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {

@@ -101,12 +101,12 @@ async fn members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String
 
 /// Routes the stanzas that plug-ins and rules send.
 async fn route_outbox(admin: Arc<Admin>) {
-    let (Some(mut outbox), Ok(default)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain)) else {
+    let (Some(mut outbox), Ok(default_sender)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain)) else {
         return;
     };
     admin.router.wait_until_bootstrapped().await;
     while let Some(mut stanza) = outbox.recv().await {
-        let from = stanza.from.get_or_insert_with(|| default.clone());
+        let from = stanza.from.get_or_insert_with(|| default_sender.clone());
         if admin.check_host(from.domain()).is_ok() {
             admin.router.send_generated(stanza.into());
         } else {

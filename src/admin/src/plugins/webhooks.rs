@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_plugins::config::Webhook;
-use vesta_plugins::hub::{Event, Events, FairShare};
+use vesta_plugins::hub::{Event, Events, PerAccountEventLimit};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
 use vesta_storage::administration::webhooks::ClaimedDelivery;
@@ -31,7 +31,7 @@ pub(crate) fn new_id(time: u64) -> String {
 
 /// Writes events to the database queue as they arrive. During a database outage they wait in memory.
 pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
-    let mut reserves: HashMap<String, FairShare> = HashMap::new();
+    let mut fair_shares: HashMap<String, PerAccountEventLimit> = HashMap::new();
     while let Some(first) = events.next().await {
         let mut batch = vec![first];
         while batch.len() < BATCH_SIZE && events.has_more() {
@@ -42,7 +42,7 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
                 batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_id(it.time), it)).collect();
             while !wanted.is_empty()
                 && let Err(error) =
-                    store_events(&admin, &webhook, &wanted, reserves.entry(webhook.name.clone()).or_default()).await
+                    store_events(&admin, &webhook, &wanted, fair_shares.entry(webhook.name.clone()).or_default()).await
             {
                 tracing::debug!(%error, "cannot queue a webhook's events; retrying");
                 tokio::time::sleep(POLL_INTERVAL).await;
@@ -55,11 +55,11 @@ async fn store_events(
     admin: &Admin,
     webhook: &Webhook,
     events: &[(String, &Event)],
-    reserve: &mut FairShare,
+    fair_share: &mut PerAccountEventLimit,
 ) -> Result<()> {
     let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
-        if pending >= PENDING_MAX || !reserve.admits(event, pending as usize, PENDING_MAX as usize) {
+        if pending >= PENDING_MAX || !fair_share.admits(event, pending as usize, PENDING_MAX as usize) {
             metrics::count_delivery(&webhook.name, "dropped");
             continue;
         }
@@ -73,8 +73,8 @@ async fn store_events(
 pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, config: Config) {
     let sender = Sender::new(&webhook, &config);
     loop {
-        let round = deliver_due(&admin, &webhook.name, &sender).await;
-        if !round
+        let delivery_result = deliver_due(&admin, &webhook.name, &sender).await;
+        if !delivery_result
             .inspect_err(|error| tracing::debug!(%error, "cannot read a webhook's queue; retrying"))
             .unwrap_or(false)
         {
@@ -85,8 +85,8 @@ pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, config: Config)
 
 /// Claims and attempts the deliveries that are due. Returns whether there were any.
 async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sender, String>) -> Result<bool> {
-    let lease = now() + 2 * webhook::TIMEOUT.as_millis() as u64;
-    let rows = admin.store.claim_deliveries(name, now(), lease).await?;
+    let lease_until = now() + 2 * webhook::TIMEOUT.as_millis() as u64;
+    let rows = admin.store.claim_deliveries(name, now(), lease_until).await?;
     if rows.is_empty() {
         return Ok(false);
     }

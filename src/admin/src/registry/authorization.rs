@@ -31,7 +31,7 @@ impl Admin {
             if let Some(address) =
                 address.filter(|_| ["account", "session"].contains(&name.as_str()) && !command.is_read())
             {
-                self.check_outranks(caller, &address.to_bare()).await?;
+                self.check_may_manage(caller, &address.to_bare()).await?;
             }
             target_host = host.unwrap_or(target_host);
         }

@@ -299,7 +299,7 @@ mod tests {
 
     /// If such a scope field were optional, a caller whose role is limited to one domain could bypass the domain check by omitting it.
     #[test]
-    fn only_the_domain_is_an_optional_scope() {
+    fn scope_fields_are_required_in_commands_without_a_domain_field() {
         for command in commands().iter().filter(|command| command.input("domain").is_none()) {
             assert!(
                 SCOPE_FIELDS.iter().filter_map(|name| command.input(name)).all(|it| it.is_required),

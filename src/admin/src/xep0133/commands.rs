@@ -207,10 +207,10 @@ impl Execution<'_> {
     /// Executes the commands that count or list users. A session is idle if its presence is `away` or `xa`.
     async fn count_or_list_users(&self, name: &str) -> Result<Field> {
         let kind = name.split('-').nth(1).unwrap_or_default();
-        let is_accounts = matches!(kind, "registered" | "disabled");
+        let is_about_accounts = matches!(kind, "registered" | "disabled");
         let sessions = json!({ "domain": self.domain, "away": (kind != "online").then_some(kind == "idle") });
         if name.ends_with("-num") {
-            let counts = if is_accounts {
+            let counts = if is_about_accounts {
                 self.call("user.count", json!({ "domain": self.domain })).await?
             } else {
                 self.call("session.count", sessions).await?
@@ -218,7 +218,7 @@ impl Execution<'_> {
             let count = text_of(&counts[if kind == "disabled" { "locked" } else { "users" }]);
             return Ok(form_field(&format!("{kind}usersnum"), TextSingle, [count]));
         }
-        let (command, input, column) = match is_accounts {
+        let (command, input, column) = match is_about_accounts {
             true => ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account"),
             false => ("session.list", sessions, "session"),
         };
@@ -237,7 +237,7 @@ impl Execution<'_> {
             vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.values(field).join(",") }))]
         };
         let calls: Vec<(&str, Value)> = match name {
-            "add-user" if self.text("password-verify").is_some_and(|again| Some(again) != self.text("password")) => {
+            "add-user" if self.text("password-verify").is_some_and(|repeated| Some(repeated) != self.text("password")) => {
                 return Err(invalid("the two passwords differ"));
             }
             "add-user" => {

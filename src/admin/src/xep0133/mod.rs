@@ -69,7 +69,7 @@ fn command_name(node: &str) -> Option<&str> {
 
 /// The names and titles of the commands that a caller may run.
 fn permitted_commands(caller: &Caller) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let is_permitted = |needs| registry::command(needs).is_ok_and(|command| command.is_permitted_for(caller));
+    let is_permitted = |required_command| registry::command(required_command).is_ok_and(|command| command.is_permitted_for(caller));
     COMMANDS.iter().filter(move |it| is_permitted(it.required_command)).map(|it| (it.name, it.title))
 }
 
@@ -78,8 +78,8 @@ impl DiscoNodes for ServiceAdministration {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
         let node = query.attribute("node").unwrap_or_default();
         let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
-        let is_ours = request.scope == Scope::Server && (is_list || command_name(node).is_some());
-        let Some(admin) = self.admin().filter(|_| is_ours) else { return Ok(None) };
+        let is_for_this_module = request.scope == Scope::Server && (is_list || command_name(node).is_some());
+        let Some(admin) = self.admin().filter(|_| is_for_this_module) else { return Ok(None) };
         let caller = admin.caller(&request.from.to_bare(), FRONT_END).await?;
         let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {

@@ -8,10 +8,10 @@ use super::Ldap;
 use crate::{account_from_username, sanitize_vcard_field};
 
 /// Attributes that change with the password: Active Directory's, OpenLDAP's ppolicy, and shadow accounts.
-const PASSWORD_STAMPS: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
+const PASSWORD_CHANGE_ATTRIBUTES: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
 const STATE_ATTRIBUTES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
 /// The bit ACCOUNTDISABLE of `userAccountControl`.
-const DISABLED: u64 = 2;
+const ACCOUNT_DISABLED_BIT: u64 = 2;
 /// The seconds from the Windows epoch (1601) to the Unix epoch (1970).
 const WINDOWS_EPOCH_SECONDS: u64 = 11_644_473_600;
 
@@ -39,7 +39,7 @@ fn first_value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
 fn is_disabled(entry: &SearchEntry) -> bool {
     let number = |attribute| first_value(entry, attribute).and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
     let now = jsonwebtoken::get_current_timestamp() + WINDOWS_EPOCH_SECONDS;
-    number("userAccountControl") & DISABLED != 0
+    number("userAccountControl") & ACCOUNT_DISABLED_BIT != 0
         || (1..now).contains(&(number("accountExpires") / 10_000_000))
         || first_value(entry, "nsAccountLock").is_some_and(|value| value.eq_ignore_ascii_case("true"))
         || first_value(entry, "pwdAccountLockedTime") == Some("000001010000Z")
@@ -50,7 +50,7 @@ impl Ldap {
     pub(super) fn user_attributes(&self) -> Vec<String> {
         let profile =
             self.config.vcard.fields().flat_map(|(_, attributes)| attributes).chain([&self.config.username_attribute]);
-        profile.cloned().chain(PASSWORD_STAMPS.into_iter().chain(STATE_ATTRIBUTES).map(Into::into)).collect()
+        profile.cloned().chain(PASSWORD_CHANGE_ATTRIBUTES.into_iter().chain(STATE_ATTRIBUTES).map(Into::into)).collect()
     }
 
     /// Converts a value of the user name attribute to the account's JID.
@@ -60,7 +60,7 @@ impl Ldap {
     }
 
     /// One user for each of the entry's names that is a valid localpart.
-    pub(super) fn users_in(&self, entry: &SearchEntry) -> Vec<User> {
+    pub(super) fn users_from_entry(&self, entry: &SearchEntry) -> Vec<User> {
         let field = |(path, attributes): (&str, &[String])| {
             (
                 path.to_owned(),
@@ -71,7 +71,7 @@ impl Ldap {
         };
         let user = |account| {
             let password_stamp = sanitize_vcard_field(
-                PASSWORD_STAMPS.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
+                PASSWORD_CHANGE_ATTRIBUTES.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
             );
             let identity = Identity {
                 password_stamp,

@@ -94,7 +94,7 @@ impl Ldap {
     async fn read(&self, mut ldap: ldap3::Ldap) -> Result<Listing, LdapError> {
         let (config, mut listing, mut ambiguous) = (&self.config, Listing::default(), Vec::new());
         self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
-            let users = self.users_in(&entry);
+            let users = self.users_from_entry(&entry);
             listing.skipped += usize::from(users.iter().all(|user| user.is_disabled));
             listing.disabled.extend(users.iter().filter(|it| it.is_disabled).map(|it| it.identity.account.clone()));
             for user in users.into_iter().filter(|user| !user.is_disabled) {

@@ -78,7 +78,7 @@ impl Ldap {
                 .success()
         };
         let (entries, _) = self.pool.run(Purpose::Search, search).await?;
-        let users = entries.into_iter().flat_map(|entry| self.users_in(&SearchEntry::construct(entry)));
+        let users = entries.into_iter().flat_map(|entry| self.users_from_entry(&SearchEntry::construct(entry)));
         Ok(users.filter(|user| user.identity.account == *account).collect())
     }
 

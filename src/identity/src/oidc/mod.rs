@@ -103,9 +103,9 @@ impl Oidc {
     async fn add_userinfo(&self, claims: &mut Value, token: &str) -> Result<(), Failure> {
         let Some(endpoint) = self.discover(|_| true).await?.metadata.userinfo_endpoint.clone() else { return Ok(()) };
         match self.send("userinfo", self.request(Method::GET, &endpoint)?.bearer_auth(token)).await? {
-            (StatusCode::OK, Value::Object(more)) if more.get("sub") == claims.get("sub") => {
+            (StatusCode::OK, Value::Object(userinfo)) if userinfo.get("sub") == claims.get("sub") => {
                 claims.as_object_mut().into_iter().for_each(|claims| {
-                    more.iter().for_each(|(name, value)| _ = claims.entry(name).or_insert(value.clone()))
+                    userinfo.iter().for_each(|(name, value)| _ = claims.entry(name).or_insert(value.clone()))
                 });
                 Ok(())
             }

@@ -133,6 +133,6 @@ impl Oidc {
                 "the token is a refresh token",
             ),
         ];
-        rules.into_iter().find(|(holds, _)| !holds).map_or(Ok(claims), |(_, reason)| Err(refused(reason)))
+        rules.into_iter().find(|(is_satisfied, _)| !is_satisfied).map_or(Ok(claims), |(_, reason)| Err(refused(reason)))
     }
 }

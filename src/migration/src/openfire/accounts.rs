@@ -72,9 +72,9 @@ fn import_user(
         .map(Secret::from)
         .filter(is_confirmed)
         .or_else(|| row.get("plainpassword").map(Secret::from));
-    let is_undecrypted = password.is_none() && row.get("encryptedpassword").is_some();
+    let decryption_failed = password.is_none() && row.get("encryptedpassword").is_some();
     let keys = keys.filter(|_| password.is_none()).transpose()?;
-    if is_undecrypted && keys.is_none() {
+    if decryption_failed && keys.is_none() {
         return Err("the password cannot be decrypted; name conf/security.xml with --security-xml".into());
     }
     let importer = &mut *context.importer;
@@ -86,7 +86,7 @@ fn import_user(
     )? {
         return Ok(false);
     }
-    if is_undecrypted {
+    if decryption_failed {
         importer.report.changed(
             "accounts",
             account,

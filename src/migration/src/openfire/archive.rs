@@ -16,7 +16,7 @@ use crate::importer::{MessageList, message_entry};
 use crate::{Result, xml};
 
 /// How far a room message's timestamp may differ between Openfire's room log and its message archive.
-const SKEW_MS: u64 = 1_000;
+const TIMESTAMP_TOLERANCE_MS: u64 = 1_000;
 
 pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Rooms) -> Result<()> {
     import.for_each_row("ofmucconversationlog", "room messages", &["roomid", "messageid"], |context, row| {
@@ -66,7 +66,7 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
             let room = rooms.get(to.as_str()).ok_or("their room is not imported")?;
             if room
                 .history_range
-                .is_some_and(|(first, last)| (first.0.saturating_sub(SKEW_MS)..=last.0 + SKEW_MS).contains(&at.0))
+                .is_some_and(|(first, last)| (first.0.saturating_sub(TIMESTAMP_TOLERANCE_MS)..=last.0 + TIMESTAMP_TOLERANCE_MS).contains(&at.0))
             {
                 return Err("the room's own log covers that time".into());
             }

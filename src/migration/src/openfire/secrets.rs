@@ -90,7 +90,7 @@ impl SecurityConfig {
         let mut key = BUILT_IN_KEY;
         key.iter_mut()
             .zip(self.property_key.as_deref().unwrap_or_default().bytes())
-            .for_each(|(byte, own)| *byte = own);
+            .for_each(|(byte, key_byte)| *byte = key_byte);
         let iv = iv.and_then(|iv| base64(iv)?.try_into().ok()).unwrap_or(BUILT_IN_IV);
         decrypt_aes(value, &key, iv).ok_or_else(|| "cannot be decrypted; AES-GCM is not supported".into())
     }

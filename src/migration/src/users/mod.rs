@@ -48,7 +48,7 @@ pub fn read(
     rules: &dyn Fn(&str) -> Option<PasswordRules>,
     report: &mut Report,
 ) -> Result<Vec<User>> {
-    let (mut users, mut first_lines) = (Vec::new(), HashMap::new());
+    let (mut users, mut first_line_by_account) = (Vec::new(), HashMap::new());
     table::read(bytes, report, &mut |row| {
         let user = parse_user(row, domain)?;
         let rules = rules(user.account.domain())
@@ -56,7 +56,7 @@ pub fn read(
         rules
             .check_usable(&Secret::from(user.password.as_str()))
             .map_err(|reason| format!("the password is refused: {reason}"))?;
-        match *first_lines.entry(user.account.clone()).or_insert(row.line) {
+        match *first_line_by_account.entry(user.account.clone()).or_insert(row.line) {
             line if line == row.line => users.push(user),
             line => return Err(format!("the account is also in line {line}")),
         }

@@ -16,7 +16,7 @@ fn parse_error(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn reads_files_as_spreadsheets_save_them() {
+fn reads_common_spreadsheet_export_formats() {
     let plain = "username,password,name\nann,pw 1,Ann Lee\nzoë,pä,Zoë\n";
     let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(unit));
     let files: [Vec<u8>; 12] = [

@@ -116,9 +116,9 @@ impl Exporter<'_> {
         services.extend([("group", vesta_modules::groups::SUBDOMAIN), ("node", &host.pubsub)]);
         write_enclosed(out, Element::new(NS_VESTA, "services").with("jid", domain), NS_PIE, |out| {
             services.into_iter().try_for_each(|(kind, subdomain)| {
-                let head = Element::new(NS_VESTA, "entity").with("kind", kind).with("service", subdomain);
+                let start_element = Element::new(NS_VESTA, "entity").with("kind", kind).with("service", subdomain);
                 self.for_each_account(&format!("{subdomain}.{domain}"), |record| {
-                    self.write_entity(out, head.clone(), record)
+                    self.write_entity(out, start_element.clone(), record)
                 })
             })
         })
@@ -134,7 +134,7 @@ impl Exporter<'_> {
     fn write_entity(
         &self,
         out: &mut dyn Write,
-        head: Element,
+        start_element: Element,
         AccountRecord { account, created_at }: &AccountRecord,
     ) -> Result<()> {
         let data = self.runtime.block_on(self.store.all_data(account))?;
@@ -143,7 +143,7 @@ impl Exporter<'_> {
         }
         write_enclosed(
             out,
-            head.with_optional("name", account.local()).with("created", created_at.0.to_string()),
+            start_element.with_optional("name", account.local()).with("created", created_at.0.to_string()),
             NS_VESTA,
             |out| {
                 for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
@@ -186,8 +186,8 @@ impl Exporter<'_> {
                 key => elements.push(with_value(Element::new(NS_VESTA, "value").with("key", key), &value)),
             }
         }
-        let personal = self.runtime.block_on(stored::read_nodes(self.store, account))?;
-        elements.extend((!personal.is_empty()).then(|| nodes::write(personal)).into_iter().flatten());
+        let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
+        elements.extend((!pep_nodes.is_empty()).then(|| nodes::write(pep_nodes)).into_iter().flatten());
         write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
             elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
             [View::Waiting, View::Archived]

@@ -16,7 +16,7 @@ use crate::{Importer, Result, input_error, xml};
 
 const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// The namespace of XEP-0227 before version 1.0.
-const OLD_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
+const LEGACY_NS_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 /// The longest chain of files that include each other.
 const INCLUDE_DEPTH_MAX: usize = 8;
 
@@ -66,7 +66,7 @@ impl Import<'_> {
         }
         let mut reader = Reader::open(path)?;
         let root =
-            reader.next_child()?.filter(|root| [NS_PIE, OLD_PIE].contains(&root.namespace()) || self.include_depth > 0);
+            reader.next_child()?.filter(|root| [NS_PIE, LEGACY_NS_PIE].contains(&root.namespace()) || self.include_depth > 0);
         let root = root
             .ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
         self.import_element(&mut reader, path, &root, host)?;
@@ -122,8 +122,8 @@ impl Import<'_> {
         reader.skip()
     }
 
-    fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, head: &Element) -> Result<()> {
-        let (text, importer) = (|name| head.attribute(name).unwrap_or_default(), &mut *self.importer);
+    fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, start_element: &Element) -> Result<()> {
+        let (text, importer) = (|name| start_element.attribute(name).unwrap_or_default(), &mut *self.importer);
         let (kind, subdomain) = match text("kind") {
             "room" => ("rooms", text("service").to_owned()),
             "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub),

@@ -120,7 +120,7 @@ impl Reader {
             }
         }
         let Some(OpenElement { start_tag, name }) = self.open_elements.last() else { return Ok(None) };
-        let head = self
+        let start_element = self
             .parse(&format!("<{start_tag}/>"), self.scopes.len())
             .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
         let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
@@ -129,7 +129,7 @@ impl Reader {
             declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
         );
         self.scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
-        head.map(Some)
+        start_element.map(Some)
     }
 
     /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is

@@ -34,7 +34,7 @@ struct PendingUser {
     is_from_vesta: bool,
 }
 
-pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &BareJid, head: &Element) -> Result<()> {
+pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &BareJid, start_element: &Element) -> Result<()> {
     // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
     reader.modified = importer.previous_creation_time(account).unwrap_or(reader.modified);
     if !importer.create("accounts", account, account.as_str(), reader.modified)? {
@@ -55,7 +55,7 @@ pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &Bar
             }
         }
     }
-    user.write(importer, account, head.attribute("password").filter(|password| !password.is_empty()))
+    user.write(importer, account, start_element.attribute("password").filter(|password| !password.is_empty()))
 }
 
 impl PendingUser {

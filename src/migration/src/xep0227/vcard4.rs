@@ -19,7 +19,7 @@ const PROPERTIES: [(&str, &str, &str); 11] = [
     ("org", "ORG", "ORGNAME"),
 ];
 /// The children of the vCard4 properties `n` and `adr`, each with its vcard-temp element.
-const PARTS: [(&str, &str); 12] = [
+const NAME_AND_ADDRESS_PARTS: [(&str, &str); 12] = [
     ("surname", "FAMILY"),
     ("given", "GIVEN"),
     ("additional", "MIDDLE"),
@@ -39,7 +39,7 @@ pub(super) fn to_vcard_temp(card: &Element) -> Element {
     let convert = |property: &Element| {
         if matches!(property.name(), "n" | "adr") {
             let part =
-                |part: &Element| Some(field(PARTS.iter().find(|(name, _)| *name == part.name())?.1, &part.text()));
+                |part: &Element| Some(field(NAME_AND_ADDRESS_PARTS.iter().find(|(name, _)| *name == part.name())?.1, &part.text()));
             return Some(
                 Element::new(ns::VCARD, &property.name().to_uppercase())
                     .with_children(property.children().filter_map(part)),

@@ -52,10 +52,10 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
         }
         for (service, domain, listeners) in records {
             let Some(port) = listeners.first().map(SocketAddr::port) else { continue };
-            let (verdict, detail) =
-                check(&resolver, service, &domain, port, &host.domain).await.map_err(Failure::Unreachable)?;
-            missing += usize::from(verdict == "missing");
-            output::row([verdict, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
+            let (status, detail) =
+                check_srv_record(&resolver, service, &domain, port, &host.domain).await.map_err(Failure::Unreachable)?;
+            missing += usize::from(status == "missing");
+            output::row([status, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
         }
     }
     match missing {
@@ -65,7 +65,7 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
 }
 
 /// Checks one SRV record. Returns `ok`, `optional` or `missing`, with the targets found or the record to add.
-async fn check(
+async fn check_srv_record(
     resolver: &Resolver,
     service: &str,
     domain: &str,

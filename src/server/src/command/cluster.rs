@@ -72,7 +72,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             output::line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
-            wait.until(server, |status| status.routers.iter().all(|it| it.name != *router)).await?;
+            wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await?;
         }
         Action::Size { routers, wait } => {
             let size = match routers.as_str() {
@@ -87,7 +87,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                 None => output::line("The cluster takes as many routers as come."),
             }
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
-            wait.until(server, |status| status.max_routers == size && has_size(status)).await?;
+            wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await?;
         }
         // `Ctl::run` handles recovery, because it needs no running server.
         Action::Recover { .. } => {}
@@ -96,7 +96,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
 }
 
 impl Wait {
-    async fn until(
+    async fn wait_until(
         &self,
         server: &AdministrationClient,
         is_reached: impl Fn(&ClusterStatus) -> bool,

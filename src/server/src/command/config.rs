@@ -46,7 +46,7 @@ impl ConfigAction {
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
                     secrets::components(&settings)?;
                 } else if !settings.components.external.is_empty() {
-                    output::note(
+                    output::error_line(
                         "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
                     );
                 }
@@ -58,7 +58,7 @@ impl ConfigAction {
                 }
                 let export = crate::telemetry::Export::resolve(&settings.telemetry, environment())?;
                 for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
-                    output::note(format_args!("vesta: warning: {warning}"));
+                    output::error_line(format_args!("vesta: warning: {warning}"));
                 }
                 match file {
                     Some(file) => output::line(format_args!("{} is good.", file.display())),

@@ -24,7 +24,7 @@ pub struct Ctl {
     #[command(flatten)]
     options: Options,
     #[command(subcommand)]
-    subject: Subject,
+    subject: CtlCommand,
 }
 
 // The options that all commands have.
@@ -54,7 +54,7 @@ pub(super) struct Options {
 }
 
 #[derive(Debug, Subcommand)]
-enum Subject {
+enum CtlCommand {
     /// Manage accounts.
     #[command(subcommand)]
     User(UserAction),
@@ -138,20 +138,20 @@ impl Ctl {
         let Self { options, subject } = &self;
         runtime(1)?.block_on(async {
             match subject {
-                Subject::User(action) => run_user_action(options, action).await,
-                Subject::Session(action) => run_session_action(&options.connect().await?, action).await,
-                Subject::Room(action) => room::run(&options.connect().await?, action).await,
-                Subject::Group(action) => group::run(&options.connect().await?, action).await,
-                Subject::Pubsub(action) => pubsub::run(&options.connect().await?, action).await,
-                Subject::Invite(action) => invite::run(&options.connect().await?, action).await,
-                Subject::Report(action) => report::run(&options.connect().await?, action).await,
-                Subject::Cluster(cluster::Action::Recover { config }) => {
+                CtlCommand::User(action) => run_user_action(options, action).await,
+                CtlCommand::Session(action) => run_session_action(&options.connect().await?, action).await,
+                CtlCommand::Room(action) => room::run(&options.connect().await?, action).await,
+                CtlCommand::Group(action) => group::run(&options.connect().await?, action).await,
+                CtlCommand::Pubsub(action) => pubsub::run(&options.connect().await?, action).await,
+                CtlCommand::Invite(action) => invite::run(&options.connect().await?, action).await,
+                CtlCommand::Report(action) => report::run(&options.connect().await?, action).await,
+                CtlCommand::Cluster(cluster::Action::Recover { config }) => {
                     recover::run(config.as_deref(), &options.data).await
                 }
-                Subject::Cluster(action) => cluster::run(&options.connect().await?, action).await,
-                Subject::SmokeTest(test) => Box::pin(test.run(&options.connect().await?)).await,
-                Subject::Trace { account, duration } => trace(options, account, *duration).await,
-                Subject::Ban(ban) => ban.run(options).await,
+                CtlCommand::Cluster(action) => cluster::run(&options.connect().await?, action).await,
+                CtlCommand::SmokeTest(test) => Box::pin(test.run(&options.connect().await?)).await,
+                CtlCommand::Trace { account, duration } => trace(options, account, *duration).await,
+                CtlCommand::Ban(ban) => ban.run(options).await,
             }
         })
     }
@@ -213,7 +213,7 @@ pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Un
     match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
-            output::note("vesta: no response yet; the server may be waiting for another node or its database");
+            output::error_line("vesta: no response yet; the server may be waiting for another node or its database");
             answer.await
         }
     }
@@ -292,7 +292,7 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
                 output::row(columns.iter().map(String::as_str));
             }
             if rows.len() == ROWS_MAX as usize {
-                output::note(format_args!("(only the first {ROWS_MAX} are shown)"));
+                output::error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
             }
         }
         SessionAction::Close { jid: address } => {

@@ -133,7 +133,7 @@ impl Progress for ProgressDisplay {
         let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
         if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
             printed.store(tenths, Ordering::Relaxed);
-            super::output::note(format_args!("{}%", tenths.min(10) * 10));
+            super::output::error_line(format_args!("{}%", tenths.min(10) * 10));
         }
     }
 }

@@ -25,13 +25,13 @@ pub struct ExportArguments {
     domain: Option<String>,
     /// The server that will import the export.
     #[arg(long = "for", value_name = "SERVER")]
-    reader: Option<Reader>,
+    reader: Option<TargetServer>,
     #[command(flatten)]
     source: RunArguments,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Reader {
+enum TargetServer {
     /// One file for each account
     Prosody,
     /// SCRAM keys that are encoded twice, as Debian 12's ejabberd 23.01 expects
@@ -39,7 +39,7 @@ enum Reader {
 }
 
 /// Writes a new file that only its owner may read. It is written under a temporary name and renamed when complete.
-fn write_new<T>(path: &Path, content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>) -> Result<T, Failure> {
+fn write_new_file<T>(path: &Path, content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>) -> Result<T, Failure> {
     if path.exists() {
         return Err(Failure::Usage(format!("{} exists already", path.display())));
     }
@@ -57,7 +57,7 @@ impl ExportArguments {
         let database = Database::open(&self.source, false)?;
         let dialect = match self.reader {
             _ if self.account.is_some() => Dialect::Personal,
-            Some(Reader::Ejabberd) => Dialect::Ejabberd23,
+            Some(TargetServer::Ejabberd) => Dialect::Ejabberd23,
             _ => Dialect::Standard,
         };
         let exporter = Exporter {
@@ -73,7 +73,7 @@ impl ExportArguments {
 
     fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
         let files = compose::files(&database.settings, &self.source.data);
-        match write_new(&self.output, |out| {
+        match write_new_file(&self.output, |out| {
             personal::export(exporter, vesta_admin::registry::modules(), &files, account, out)
         })? {
             0 => output::line(format_args!("Exported {account} to {}.", self.output.display())),
@@ -104,12 +104,12 @@ impl ExportArguments {
         }
         hosts.retain(|domain, _| !empty.contains(domain));
         bar.begin(total);
-        if self.reader == Some(Reader::Prosody) {
+        if self.reader == Some(TargetServer::Prosody) {
             compose::make_directory(&self.output)?;
             for domain in hosts.keys() {
                 exporter.for_each_account(domain, |record| {
                     bar.advance(1);
-                    let written = write_new(&self.output.join(format!("{}.xml", record.account)), |out| {
+                    let written = write_new_file(&self.output.join(format!("{}.xml", record.account)), |out| {
                         exporter.write_account(out, &record.account)
                     });
                     written.map_err(|failure| vesta_migration::Error::Input(failure.to_string()))
@@ -123,7 +123,7 @@ impl ExportArguments {
                     .filter(|_| self.reader.is_none())
                     .try_for_each(|(domain, host)| exporter.write_services(out, domain, host))
             };
-            write_new(&self.output, |out| Exporter::write_document(out, content))?;
+            write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
         }
         drop(bar);
         output::line(format_args!(

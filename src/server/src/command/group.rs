@@ -110,7 +110,7 @@ impl Members {
             input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
             call(server, command, input).await.inspect_err(|_| {
                 if number > 0 {
-                    output::note(format_args!(
+                    output::error_line(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
                         number * BATCH_SIZE,
                         accounts.len()

@@ -146,7 +146,7 @@ impl ImportOptions {
                 let report = importer.abort()?;
                 if report.lines().next().is_some() {
                     self.print(&report, None);
-                    output::note(
+                    output::error_line(
                         "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
                     );
                 }
@@ -176,7 +176,7 @@ impl ImportOptions {
         // The input's name omits a URL's credentials, because they may change between two runs.
         let name = source.location.split_once("://").map_or_else(
             || absolute_path(source.location.as_ref()),
-            |(_, rest)| rest.rsplit('@').next().and_then(|place| place.split('?').next()).unwrap_or(rest).into(),
+            |(_, rest)| rest.rsplit('@').next().and_then(|location| location.split('?').next()).unwrap_or(rest).into(),
         );
         let (report, configuration) =
             self.import(&self.open()?, &name, |importer| openfire::import(importer, source))?;

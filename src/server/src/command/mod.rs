@@ -159,7 +159,7 @@ impl Failure {
             _ => false,
         };
         let text = format!("vesta: {self}");
-        if has_layout { output::long_note(text) } else { output::note(text) }
+        if has_layout { output::error_text(text) } else { output::error_line(text) }
     }
 
     /// The exit code: 78 (EX_CONFIG) for configuration errors, 64 (EX_USAGE) for usage errors, otherwise 1.

@@ -33,12 +33,12 @@ pub fn text(text: impl Display) {
 }
 
 /// Prints one line to standard error.
-pub fn note(text: impl Display) {
+pub fn error_line(text: impl Display) {
     write_error(&escape(&text.to_string()));
 }
 
 /// Prints a message of several lines to standard error. It must quote only the operator's own input.
-pub fn long_note(text: impl Display) {
+pub fn error_text(text: impl Display) {
     write_error(&escape_document(&text.to_string()));
 }
 
@@ -53,7 +53,7 @@ fn write(text: &str) {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            note(format_args!("vesta: standard output can't be written: {error}"));
+            error_line(format_args!("vesta: standard output can't be written: {error}"));
             std::process::exit(1);
         }
     }

@@ -55,7 +55,7 @@ pub struct Settings {
 }
 
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
-    let (node, command, mut input, done) = match action {
+    let (node, command, mut input, verb) = match action {
         Action::List { service } => {
             print_rows(&list(server, "pubsub.list", json!({ "domain": service })).await?, ["node", "title"]);
             return Ok(());
@@ -71,7 +71,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     };
     (input["domain"], input["node"]) = (node.service.as_str().into(), node.node.as_str().into());
     call(server, command, input).await?;
-    output::line(format_args!("{done} the node {:?}.", node.node));
+    output::line(format_args!("{verb} the node {:?}.", node.node));
     Ok(())
 }
 

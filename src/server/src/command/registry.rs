@@ -21,7 +21,7 @@ const GENERATED_MARKER: &str = "generated-command";
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
-const SUBJECTS: [(&str, &str); 17] = [
+const COMMAND_GROUPS: [(&str, &str); 17] = [
     ("plugin", "Manage gRPC plug-ins"),
     ("webhook", "Manage webhooks and their deliveries"),
     ("rule", "Manage the rules that filter stanzas"),
@@ -42,8 +42,8 @@ const SUBJECTS: [(&str, &str); 17] = [
 ];
 
 fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
-    let older = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
-    command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(older)
+    let legacy = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
+    command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
 }
 
 fn argument(field: &Field) -> Arg {
@@ -68,7 +68,7 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
         clap::Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
     };
     commands().iter().filter(|command| command.download.is_none()).fold(
-        ctl.subcommands(SUBJECTS.map(group)),
+        ctl.subcommands(COMMAND_GROUPS.map(group)),
         |ctl, command| {
             let (subject, verb) = command.name.split_once('.').expect("a command's name has two words");
             let ctl = if ctl.find_subcommand(subject).is_some() {
@@ -79,7 +79,7 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
             ctl.mut_subcommand(subject, |subject| {
                 // A password is read from the terminal or from standard input.
                 let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
-                let Some(older) = subject.find_subcommand(verb) else {
+                let Some(legacy) = subject.find_subcommand(verb) else {
                     let about = format!("{}. {}", command.title, command.details);
                     let marker =
                         Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
@@ -87,14 +87,14 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                     return subject
                         .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
                 };
-                let known: Vec<_> = older
+                let known: Vec<_> = legacy
                     .get_arguments()
                     .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
                     .map(|it| &it.name)
                     .collect();
                 let added: Vec<_> =
                     fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument).collect();
-                subject.mut_subcommand(verb, |older| older.args(added))
+                subject.mut_subcommand(verb, |legacy| legacy.args(added))
             })
         },
     )

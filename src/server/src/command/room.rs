@@ -146,9 +146,9 @@ async fn show(server: &AdministrationClient, room: &str) -> Result<(), Failure> 
         ),
     ] {
         output::heading(heading);
-        let people = list(server, command, json!({ "room": room })).await?;
+        let entries = list(server, command, json!({ "room": room })).await?;
         for name in ranks {
-            for it in people.iter().filter(|it| it[rank] == *name) {
+            for it in entries.iter().filter(|it| it[rank] == *name) {
                 output::row([format!("  {name}").as_str(), &text_of(&it[first]), &text_of(&it[second])]);
             }
         }

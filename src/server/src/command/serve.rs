@@ -108,7 +108,7 @@ async fn print_startup_info(
     if roles != Roles::All {
         return;
     }
-    let mut text = if is_first_start { first_steps(settings, arguments) } else { String::new() };
+    let mut text = if is_first_start { first_start_instructions(settings, arguments) } else { String::new() };
     text.extend(node.console_hint().await);
     text.extend(chat_hint(settings, arguments, node));
     // Standard output may be closed or full, so nothing waits for this thread.
@@ -129,7 +129,7 @@ fn chat_hint(settings: &Settings, arguments: &RunArguments, node: &Node) -> Opti
     })
 }
 
-fn first_steps(settings: &Settings, arguments: &RunArguments) -> String {
+fn first_start_instructions(settings: &Settings, arguments: &RunArguments) -> String {
     let data = &arguments.data;
     let domain = &settings.hosts[0].domain;
     let option =

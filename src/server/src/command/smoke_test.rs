@@ -82,7 +82,7 @@ impl SmokeTest {
             tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(failed("the test", elapsed)));
         for account in accounts {
             if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
-                output::note(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
+                output::error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
                 outcome = outcome.and(Err(error));
             }
         }

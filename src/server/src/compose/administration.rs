@@ -20,7 +20,7 @@ use crate::config::{LiveSettings, Settings, runtime, secrets};
 pub(super) async fn start(
     live: &LiveSettings,
     engines: &EngineBuilder,
-    parts: &RunningRouter,
+    running_router: &RunningRouter,
     data: &std::path::Path,
     console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
@@ -40,13 +40,13 @@ pub(super) async fn start(
         applied,
         live: live.clone(),
         engines: engines.clone(),
-        router: parts.router.clone(),
+        router: running_router.router.clone(),
     };
     let admin = Admin::start(Parts {
         config,
-        router: parts.router.clone(),
-        backend: parts.administration.clone(),
-        store: parts.store.clone(),
+        router: running_router.router.clone(),
+        backend: running_router.administration.clone(),
+        store: running_router.store.clone(),
         configuration: Arc::new(configuration),
         warnings: crate::telemetry::warnings::recent,
         hub: engines.hub.clone(),
@@ -57,7 +57,7 @@ pub(super) async fn start(
     if let Err(error) = admin.refresh_settings().await {
         tracing::warn!(%error, "cannot read the run-time settings; retrying");
     }
-    let url = console.serve(&admin, parts);
+    let url = console.serve(&admin, running_router);
     Ok((admin, url))
 }
 

@@ -56,17 +56,17 @@ impl Listeners {
     }
 
     /// Serves until the router stops. Returns the URL, if the console listens.
-    pub(super) fn serve(self, admin: &Arc<Admin>, parts: &RunningRouter) -> Option<String> {
+    pub(super) fn serve(self, admin: &Arc<Admin>, running_router: &RunningRouter) -> Option<String> {
         let Self { http, https, url } = self;
         if http.is_none() && https.is_none() {
             return None;
         }
         if let Some(socket) = http {
-            parts.router.spawn(listener::serve(socket, admin.clone()));
+            running_router.router.spawn(listener::serve(socket, admin.clone()));
         }
         if let Some((socket, certificates)) = https {
-            let (admin, certificates) = (admin.clone(), certificates.spawn_reloaders(parts));
-            parts.router.spawn(async move {
+            let (admin, certificates) = (admin.clone(), certificates.spawn_reloaders(running_router));
+            running_router.router.spawn(async move {
                 let tls = certificates.wait().await.server_config();
                 listener::serve_tls(socket, admin, tls).await;
             });

@@ -116,7 +116,7 @@ impl Certificates {
     }
 
     /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
-    pub(super) fn spawn_reloaders(self, parts: &RunningRouter) -> Arc<SetOnce<HttpsCertificates>> {
+    pub(super) fn spawn_reloaders(self, running_router: &RunningRouter) -> Arc<SetOnce<HttpsCertificates>> {
         let settings = self.live.get();
         let (certificates, hosts) = match self.source {
             Source::Manager(manager_certificates) => return manager_certificates,
@@ -124,16 +124,16 @@ impl Certificates {
             Source::Hosts(certificates, config) => (certificates, Some(config)),
         };
         let (on_hangup, watched) = (certificates.clone(), certificates.clone());
-        parts.router.spawn(self.live.on_reload(move || on_hangup.reload_changed()));
+        running_router.router.spawn(self.live.on_reload(move || on_hangup.reload_changed()));
         let interval = super::manager::certificate_reload_interval(&settings);
         let mut updater = hosts.map(|config| HostCertificateUpdater {
             config,
             acme: super::web::acme(&settings),
             first_host: settings.hosts[0].domain.clone(),
             installed: HashMap::new(),
-            parts: parts.clone(),
+            running_router: running_router.clone(),
         });
-        parts.router.spawn(async move {
+        running_router.router.spawn(async move {
             let mut last_error = None;
             loop {
                 let error = refresh(&watched, updater.as_mut()).await.err().map(|error| error.to_string());
@@ -165,13 +165,13 @@ struct HostCertificateUpdater {
     first_host: String,
     /// Each host's certificate from ACME, and when the database was last read for it.
     installed: HashMap<String, (String, Instant)>,
-    parts: RunningRouter,
+    running_router: RunningRouter,
 }
 
 impl HostCertificateUpdater {
     async fn refresh(&mut self, certificates: &HttpsCertificates) -> Result<(), Error> {
         let mut hosts =
-            Vec::from_iter(self.parts.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
+            Vec::from_iter(self.running_router.router.engine().routes().domains(DomainKind::Host).map(str::to_owned));
         let (updated, config, names) = (certificates.clone(), self.config.clone(), hosts.clone());
         tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
         hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
@@ -191,7 +191,7 @@ impl HostCertificateUpdater {
         if self.installed.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_INTERVAL) {
             return Ok(());
         }
-        let Some(value) = self.parts.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
+        let Some(value) = self.running_router.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
         let stored = Element::parse(&value)?.text();
         if self.installed.get(&host).is_none_or(|(installed, _)| *installed != stored) {
             let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;

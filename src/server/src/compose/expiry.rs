@@ -10,13 +10,13 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use vesta_connection_manager::HttpsCertificates;
 use vesta_wire::tls::NodeTls;
 
-type HostExpiries = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
+type HostExpiryReader = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 
 /// The collector of the certificate expiry metric. Clones share the watched certificates.
 #[derive(Clone, Default)]
 pub struct CertificateExpiry {
     node: Arc<OnceLock<NodeTls>>,
-    hosts: Arc<OnceLock<HostExpiries>>,
+    hosts: Arc<OnceLock<HostExpiryReader>>,
     console: Arc<OnceLock<HttpsCertificates>>,
 }
 

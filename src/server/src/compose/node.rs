@@ -49,7 +49,7 @@ pub struct Node {
     console: Option<(Arc<Admin>, String)>,
     manager_certificates: ManagerCertificates,
     /// Cancelled once the connection manager has the run-time settings.
-    synchronized: CancellationToken,
+    settings_received: CancellationToken,
     health: Health,
     registry: Arc<Registry>,
     expiry: CertificateExpiry,
@@ -93,7 +93,7 @@ impl Node {
             engines: EngineBuilder::new(roles),
             console: None,
             manager_certificates: ManagerCertificates::default(),
-            synchronized: CancellationToken::new(),
+            settings_received: CancellationToken::new(),
             health,
             registry: Arc::new(registry),
             expiry,
@@ -141,17 +141,17 @@ impl Node {
             cluster: Arc::new(NoPeersDialer),
         };
         let config = router::single_process_config(&self.settings);
-        let parts = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
-        let administration = self.attach_router(&parts).await?;
-        join(parts.router.clone(), parts.raft.clone()).await?;
+        let running_router = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
+        let administration = self.attach_router(&running_router).await?;
+        join(running_router.router.clone(), running_router.raft.clone()).await?;
         self.serve_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
             let services = Services { administration: Some(administration), ..Services::default() };
-            self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &parts);
+            self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &running_router);
         }
-        let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(parts.router.clone()))));
+        let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(running_router.router.clone()))));
         self.start_client_listeners(&engine, None, dialer, metrics)?.ready().await;
-        self.synchronized.cancelled().await;
+        self.settings_received.cancelled().await;
         for bridge in bridges {
             self.spawn(async {
                 let error = bridge.await;
@@ -172,58 +172,58 @@ impl Node {
         let store = router::open_store(&self.settings, &self.data, false).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
-        let parts = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
-        let administration = self.attach_router(&parts).await?;
-        let acceptor = Arc::new(Acceptor(parts.router.clone()));
+        let running_router = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
+        let administration = self.attach_router(&running_router).await?;
+        let acceptor = Arc::new(Acceptor(running_router.router.clone()));
         let services = Services {
             attach: Some(acceptor.clone()),
             forward: Some(acceptor.clone()),
-            raft: Some(Arc::new(parts.raft.clone())),
+            raft: Some(Arc::new(running_router.raft.clone())),
             cluster: Some(acceptor),
             administration: Some(administration.clone()),
         };
-        self.serve_grpc(listener, security, services, &parts);
+        self.serve_grpc(listener, security, services, &running_router);
         self.serve_socket(administration)?;
-        self.join_cluster(&parts).await
+        self.join_cluster(&running_router).await
     }
 
-    async fn join_cluster(&self, parts: &RunningRouter) -> Result<(), ComposeError> {
+    async fn join_cluster(&self, running_router: &RunningRouter) -> Result<(), ComposeError> {
         if self.settings.cluster.auto_recover {
-            parts.router.spawn(recovery::release_abandoned_database(parts.clone()));
+            running_router.router.spawn(recovery::release_abandoned_database(running_router.clone()));
         }
-        match join(parts.router.clone(), parts.raft.clone()).await {
+        match join(running_router.router.clone(), running_router.raft.clone()).await {
             // Exiting would only make a supervisor restart the process in a loop.
             Err(removed @ JoinError::Removed(_)) if !self.settings.cluster.rejoin => {
                 let directory = self.data.join(router::RAFT);
                 let reason =
                     format!("{removed}. To add it again, delete {} or set cluster.rejoin = true", directory.display());
                 tracing::error!("{reason}");
-                parts.router.set_membership(None);
+                running_router.router.set_membership(None);
                 self.health.set("started", move || Some(reason.clone()));
                 std::future::pending().await
             }
             joined => joined?,
         }
-        parts.router.spawn(recovery::write_heartbeats(parts.clone()));
+        running_router.router.spawn(recovery::write_heartbeats(running_router.clone()));
         if let Some(statefulset) = self.statefulset.clone() {
-            parts.router.spawn(statefulset.sync_cluster_size(parts.clone()));
+            running_router.router.spawn(statefulset.sync_cluster_size(running_router.clone()));
         }
         Ok(())
     }
 
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
-    async fn attach_router(&mut self, parts: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
-        self.router = Some(parts.clone());
-        readiness::watch_router(&self.health, parts);
-        parts.router.spawn(vesta_router::sampler::run(parts.router.clone()));
-        let (store, current) = (parts.store.clone(), secrets::storage(&self.settings)?);
+    async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
+        self.router = Some(running_router.clone());
+        readiness::watch_router(&self.health, running_router);
+        running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
+        let (store, current) = (running_router.store.clone(), secrets::storage(&self.settings)?);
         self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
             store.set_postgres_url(&new.url, new.password.as_deref())
         }));
         let console =
             Listeners::bind(&self.live, &self.data, self.engines.roles, &self.manager_certificates, &self.expiry)
                 .await?;
-        let (admin, url) = administration::start(&self.live, &self.engines, parts, &self.data, console).await?;
+        let (admin, url) = administration::start(&self.live, &self.engines, running_router, &self.data, console).await?;
         self.console = url.map(|url| (admin.clone(), url));
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
@@ -262,7 +262,7 @@ impl Node {
             }));
         }
         let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics.clone())?;
-        readiness::watch_manager(&self.health, &handle, self.synchronized.clone());
+        readiness::watch_manager(&self.health, &handle, self.settings_received.clone());
         let reporter = Reporter {
             control: handle.control(),
             metrics,
@@ -271,7 +271,7 @@ impl Node {
             live: self.live.clone(),
             data: self.data.clone(),
             engines: self.engines.clone(),
-            synchronized: self.synchronized.clone(),
+            settings_received: self.settings_received.clone(),
         };
         self.spawn(reporter.run());
         self.manager_certificates.set(handle.https_certificates()).expect("a node starts one connection manager");
@@ -304,8 +304,8 @@ impl Node {
         Ok(())
     }
 
-    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, parts: &RunningRouter) {
-        let (stop, failed) = (self.stop.clone(), parts.router.cancel.clone());
+    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, running_router: &RunningRouter) {
+        let (stop, failed) = (self.stop.clone(), running_router.router.cancel.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve(listener, security, services, stop).await {
                 tracing::error!(%error, "the gRPC listener failed; exiting");
@@ -356,18 +356,18 @@ impl Node {
 
     /// Cancelled when the node ends by itself, because of a fatal error or its removal from the cluster.
     pub fn failed(&self) -> CancellationToken {
-        self.router.as_ref().map_or_else(|| self.stop.clone(), |parts| parts.router.cancel.clone())
+        self.router.as_ref().map_or_else(|| self.stop.clone(), |running_router| running_router.router.cancel.clone())
     }
 
     /// Whether the router has been removed from its cluster.
     pub fn has_left(&self) -> bool {
-        self.router.as_ref().is_some_and(|parts| parts.router.is_removed())
+        self.router.as_ref().is_some_and(|running_router| running_router.router.is_removed())
     }
 
     /// Shuts down gracefully: drains clients, hands over shards, closes links and the database.
     pub async fn stop(mut self) {
-        if let Some(parts) = &self.router {
-            parts.router.store_queued_messages().await;
+        if let Some(running_router) = &self.router {
+            running_router.router.store_queued_messages().await;
         }
         if let Some(handle) = self.manager.take() {
             match self.router {
@@ -376,16 +376,16 @@ impl Node {
                 None => handle.drain(manager::drain_timing(&self.settings)).await,
             }
         }
-        if let Some(parts) = self.router.take() {
-            if parts.router.meta().is_some() {
+        if let Some(running_router) = self.router.take() {
+            if running_router.router.meta().is_some() {
                 let timeout = self.settings.cluster.decommission_timeout.0;
-                scaling::finish_leaving(&parts, self.statefulset.as_ref(), timeout).await;
+                scaling::finish_leaving(&running_router, self.statefulset.as_ref(), timeout).await;
             }
-            vesta_router::cluster::shards::hand_over(&parts.router).await;
-            parts.router.stop().await;
+            vesta_router::cluster::shards::hand_over(&running_router.router).await;
+            running_router.router.stop().await;
             self.stop.cancel();
-            parts.raft.stop().await;
-            parts.store.close().await;
+            running_router.raft.stop().await;
+            running_router.store.close().await;
         }
         self.stop.cancel();
         self.tasks.close();

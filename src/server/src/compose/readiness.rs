@@ -15,12 +15,12 @@ use super::router::RunningRouter;
 const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Adds a router's readiness checks: `replicas`, `leaders` and `database`.
-pub fn watch_router(health: &Health, parts: &RunningRouter) {
-    let router = parts.router.clone();
+pub fn watch_router(health: &Health, running_router: &RunningRouter) {
+    let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 
     // At start-up every shard needs a known leader. Later a majority suffices: no other router can serve a shard without quorum either.
-    let (router, all_leaders_seen) = (parts.router.clone(), AtomicBool::new(false));
+    let (router, all_leaders_seen) = (running_router.router.clone(), AtomicBool::new(false));
     health.set("leaders", move || {
         let leaders = router.leaders();
         let known = leaders.iter().filter(|leader| leader.node.is_some()).count();
@@ -32,8 +32,8 @@ pub fn watch_router(health: &Health, parts: &RunningRouter) {
     });
 
     let problem = Arc::new(Mutex::new(Some("not checked yet".to_owned())));
-    let (store, latest) = (parts.store.clone(), problem.clone());
-    parts.router.spawn(async move {
+    let (store, latest) = (running_router.store.clone(), problem.clone());
+    running_router.router.spawn(async move {
         loop {
             store.report_load();
             let outcome = store.ping().await;
@@ -45,9 +45,9 @@ pub fn watch_router(health: &Health, parts: &RunningRouter) {
 }
 
 /// Adds the connection manager's readiness check, `clients`.
-pub fn watch_manager(health: &Health, manager: &Handle, synchronized: CancellationToken) {
+pub fn watch_manager(health: &Health, manager: &Handle, settings_received: CancellationToken) {
     let is_ready = manager.readiness();
     health.set("clients", move || {
-        (!is_ready() || !synchronized.is_cancelled()).then(|| "draining, or not linked to the shard leaders".into())
+        (!is_ready() || !settings_received.is_cancelled()).then(|| "draining, or not linked to the shard leaders".into())
     });
 }

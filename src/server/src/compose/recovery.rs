@@ -20,10 +20,10 @@ const ABANDONED_AFTER: Duration = Duration::from_secs(20);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
-pub async fn write_heartbeats(parts: RunningRouter) {
+pub async fn write_heartbeats(running_router: RunningRouter) {
     loop {
         // Readers only check whether the value changes, so clocks need not agree.
-        if let Err(error) = parts.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await {
+        if let Err(error) = running_router.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await {
             tracing::debug!(%error, "cannot write the cluster heartbeat");
         }
         sleep(HEARTBEAT_INTERVAL).await;
@@ -31,15 +31,15 @@ pub async fn write_heartbeats(parts: RunningRouter) {
 }
 
 /// Deletes the bootstrap marker of an abandoned cluster, so that a new one can bootstrap. Returns once this router is a cluster member.
-pub async fn release_abandoned_database(parts: RunningRouter) {
+pub async fn release_abandoned_database(running_router: RunningRouter) {
     let mut unchanged: Option<(ClusterLiveness, Instant)> = None;
     loop {
         sleep(CHECK_INTERVAL).await;
-        if parts.router.member().is_some() {
+        if running_router.router.member().is_some() {
             return;
         }
-        let liveness = match ClusterLiveness::read(&parts).await {
-            Ok(Some(liveness)) if !can_reach_member(&parts.router).await => liveness,
+        let liveness = match ClusterLiveness::read(&running_router).await {
+            Ok(Some(liveness)) if !can_reach_member(&running_router.router).await => liveness,
             // The join loop logs why the router is waiting.
             _ => {
                 unchanged = None;
@@ -52,7 +52,7 @@ pub async fn release_abandoned_database(parts: RunningRouter) {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
                 // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
                 if let Err(error) =
-                    parts.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await
+                    running_router.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await
                 {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
@@ -72,12 +72,12 @@ struct ClusterLiveness {
 
 impl ClusterLiveness {
     /// `None` if the database belongs to no cluster.
-    async fn read(parts: &RunningRouter) -> Result<Option<Self>, StoreError> {
+    async fn read(running_router: &RunningRouter) -> Result<Option<Self>, StoreError> {
         // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
-        vesta_engine::Store::ping(&*parts.store).await?;
-        let Some(bootstrap_marker) = parts.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else {
+        vesta_engine::Store::ping(&*running_router.store).await?;
+        let Some(bootstrap_marker) = running_router.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else {
             return Ok(None);
         };
-        Ok(Some(Self { bootstrap_marker, heartbeat: parts.store.find_deployment_secret(HEARTBEAT_KEY).await? }))
+        Ok(Some(Self { bootstrap_marker, heartbeat: running_router.store.find_deployment_secret(HEARTBEAT_KEY).await? }))
     }
 }

@@ -30,7 +30,7 @@ pub struct Reporter {
     pub data: PathBuf,
     pub engines: EngineBuilder,
     /// Cancelled once the manager has the run-time settings, or has found that the routers have none.
-    pub synchronized: CancellationToken,
+    pub settings_received: CancellationToken,
 }
 
 impl Reporter {
@@ -42,7 +42,7 @@ impl Reporter {
         let mut is_stopping = false;
         loop {
             let totals = Totals::read(&registry);
-            let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.since(&last) };
+            let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
             last = totals;
             let answers = self.control.report(serde_json::json!(self.report(load, &hash)).to_string().into()).await;
             let directives: Vec<Directive> =
@@ -56,14 +56,14 @@ impl Reporter {
                 (hash, entries) = (settings_hash.clone(), Some(new.clone()));
             }
             if first.is_some() || answers.is_none() {
-                self.synchronized.cancel();
+                self.settings_received.cancel();
             }
             if let Some(order) = directives.iter().find_map(|it| it.order).filter(|_| !is_stopping) {
                 tracing::info!(?order, "received an administrator's order");
                 is_stopping = true;
                 crate::signals::stop_self(order == Order::Restart);
             }
-            tokio::time::sleep(if self.synchronized.is_cancelled() {
+            tokio::time::sleep(if self.settings_received.is_cancelled() {
                 REPORT_INTERVAL
             } else {
                 STARTUP_REPORT_INTERVAL
@@ -151,7 +151,7 @@ impl Totals {
         totals
     }
 
-    fn since(&self, earlier: &Self) -> Load {
+    fn load_since(&self, earlier: &Self) -> Load {
         let seconds = self.read_at.saturating_sub(earlier.read_at).max(1_000) as f64 / 1000.0;
         let rate = |now: f64, before: f64| ((now - before) / seconds * 10.0).round() / 10.0;
         let counts = self

@@ -33,11 +33,11 @@ impl StatefulSet {
 
     /// Keeps the cluster size equal to the replica count while this router leads `meta`. This also removes surplus routers that died
     /// without a signal. Zero replicas means that the cluster is stopped, not shrunk.
-    pub async fn sync_cluster_size(self, parts: RunningRouter) {
+    pub async fn sync_cluster_size(self, running_router: RunningRouter) {
         let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
-            let Some(meta) = parts.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
+            let Some(meta) = running_router.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
                 Ok(ordinals)
                     if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == replica_count(&ordinals) =>
@@ -46,7 +46,7 @@ impl StatefulSet {
                 }
                 Ok(ordinals) => {
                     tracing::info!(size = replica_count(&ordinals), "setting the cluster size from the StatefulSet");
-                    run_cluster_command(&parts, ClusterCommand::Resize { size: replica_count(&ordinals) }).await.err()
+                    run_cluster_command(&running_router, ClusterCommand::Resize { size: replica_count(&ordinals) }).await.err()
                 }
                 Err(error) => Some(error.to_string()),
             };
@@ -58,15 +58,15 @@ impl StatefulSet {
     }
 
     /// Asks the cluster to remove this router if its pod is surplus. Returns whether it is.
-    async fn decommission_if_surplus(&self, parts: &RunningRouter) -> Result<bool, String> {
+    async fn decommission_if_surplus(&self, running_router: &RunningRouter) -> Result<bool, String> {
         let ordinals = self.ordinals().await.map_err(|error| error.to_string())?;
-        let name = &parts.router.config.name;
+        let name = &running_router.router.config.name;
         if !is_surplus(&self.name, name, &ordinals) {
             return Ok(false);
         }
-        run_cluster_command(parts, ClusterCommand::Resize { size: replica_count(&ordinals) }).await?;
+        run_cluster_command(running_router, ClusterCommand::Resize { size: replica_count(&ordinals) }).await?;
         // Decommission explicitly: with only a resize, a later scale-up would cancel the removal although this pod is terminating.
-        run_cluster_command(parts, ClusterCommand::Decommission { router: name.clone() }).await?;
+        run_cluster_command(running_router, ClusterCommand::Decommission { router: name.clone() }).await?;
         Ok(true)
     }
 }
@@ -80,23 +80,23 @@ fn is_surplus(statefulset: &str, pod: &str, ordinals: &Range<u64>) -> bool {
     !ordinals.is_empty() && ordinal.is_some_and(|ordinal| !ordinals.contains(&ordinal))
 }
 
-async fn run_cluster_command(parts: &RunningRouter, command: ClusterCommand) -> Result<(), String> {
-    parts.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
+async fn run_cluster_command(running_router: &RunningRouter, command: ClusterCommand) -> Result<(), String> {
+    running_router.administration.run_cluster_command(command).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Called after a stop signal. If this router is being removed, waits until its shards have moved, for at most `timeout`.
-pub async fn finish_leaving(parts: &RunningRouter, statefulset: Option<&StatefulSet>, timeout: Duration) {
-    let leaving = parts.router.cancel.run_until_cancelled(wait_while_leaving(parts, statefulset));
+pub async fn finish_leaving(running_router: &RunningRouter, statefulset: Option<&StatefulSet>, timeout: Duration) {
+    let leaving = running_router.router.cancel.run_until_cancelled(wait_while_leaving(running_router, statefulset));
     if tokio::time::timeout(timeout, leaving).await.is_err() {
         tracing::warn!(?timeout, "exiting before all shards have moved; the other routers finish the removal");
     }
 }
 
 /// Waits while this router is leaving the cluster. Its removal cancels the router, and with it this future.
-async fn wait_while_leaving(parts: &RunningRouter, statefulset: Option<&StatefulSet>) {
-    let router = &parts.router;
+async fn wait_while_leaving(running_router: &RunningRouter, statefulset: Option<&StatefulSet>) {
+    let router = &running_router.router;
     let is_surplus = match statefulset {
-        Some(statefulset) => statefulset.decommission_if_surplus(parts).await.unwrap_or_else(|error| {
+        Some(statefulset) => statefulset.decommission_if_surplus(running_router).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot tell from the StatefulSet whether this router is surplus");
             false
         }),

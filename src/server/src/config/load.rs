@@ -33,7 +33,7 @@ pub enum ConfigError {
         reason: String,
     },
     /// A key is unknown.
-    #[error("{origin}: there is no key {key:?}{}", hint(.nearest))]
+    #[error("{origin}: there is no key {key:?}{}", suggestion_suffix(.nearest))]
     UnknownKey {
         /// The file or environment variable that set the key.
         origin: String,
@@ -60,7 +60,7 @@ pub enum ConfigError {
     },
 }
 
-fn hint(nearest: &Option<String>) -> String {
+fn suggestion_suffix(nearest: &Option<String>) -> String {
     nearest.as_ref().map_or_else(String::new, |nearest| format!(": did you mean {nearest:?}?"))
 }
 

@@ -194,16 +194,16 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     if let Some((key, _, reason)) = rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
         return invalid(key, reason.into());
     }
-    let mut taken = BTreeSet::new();
+    let mut used_domains = BTreeSet::new();
     for host in hosts.iter().filter(|_| !components.external.is_empty()) {
         let modules = super::load::modules_of(modules, host)?;
-        taken.insert(host.domain.clone());
-        taken.extend(service_domains(&modules, &host.domain));
-        taken.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
+        used_domains.insert(host.domain.clone());
+        used_domains.extend(service_domains(&modules, &host.domain));
+        used_domains.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
     }
     for component in &mut components.external {
         let domain = normalize_domain("components.external.domain", &component.domain)?;
-        if !taken.insert(domain.clone()) {
+        if !used_domains.insert(domain.clone()) {
             return invalid(
                 "components.external.domain",
                 format!("{domain} is a virtual host, an enabled service or another component"),

@@ -31,23 +31,23 @@ fn is_per_host(key: &str) -> bool {
     (key.starts_with("modules.") || key.starts_with("authentication.")) && !GLOBAL_KEYS.contains(&key)
 }
 
-static SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
+static CONFIG_SCHEMA: LazyLock<serde_json::Value> = LazyLock::new(schema);
 
 /// The keys that can change at run time, with their documentation.
 static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
         let (key, node) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
-        let is_plain = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
+        let is_scalar_or_list = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
         let is_changeable = SECRETS.contains(&key.as_str())
             || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
-        (is_plain && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
+        (is_scalar_or_list && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
             .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
     };
     key_paths(root_schema()).into_iter().filter_map(describe).collect()
 });
 
 fn root_schema() -> Node<'static> {
-    Node { root: &SCHEMA, schema: &SCHEMA }
+    Node { root: &CONFIG_SCHEMA, schema: &CONFIG_SCHEMA }
 }
 
 /// The keys that the file and the environment set explicitly. Ignored by `PartialEq` and hidden by `Debug`, as they may hold secrets.
@@ -114,7 +114,7 @@ fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
 /// # Errors
 /// The result is invalid.
 pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
-    let added = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
+    let added_hosts = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes = |scope: &str| {
         Vec::from_iter(
             entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)),
@@ -131,7 +131,7 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let mut table = file.explicit.0.clone();
     table.insert(
         "hosts".into(),
-        Value::Array(file.hosts.iter().map(|host| &host.domain).chain(added.map(|it| &it.scope)).map(host).collect()),
+        Value::Array(file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope)).map(host).collect()),
     );
     changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
     for entry in entries.iter().filter(|it| PLUGIN_LISTS.contains(&it.key.as_str())) {
@@ -179,13 +179,13 @@ pub fn describe(
         };
         Setting { key: key.clone(), value: value(key), source, description: description.clone() }
     };
-    let fixed = ["modules.muc.subdomain", "modules.pubsub.subdomain"].map(|key| Setting {
+    let file_only_settings = ["modules.muc.subdomain", "modules.pubsub.subdomain"].map(|key| Setting {
         key: key.into(),
         value: value(key),
         source: Source::File,
         description: "The service's subdomain. Only the configuration file can change it.".into(),
     });
-    Ok(RUNTIME_KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(fixed).collect())
+    Ok(RUNTIME_KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(file_only_settings).collect())
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub(super) fn apply(
     keys: &[Vec<String>],
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
-    let is_override = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_service_link(name, value);
+    let is_override = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_kubernetes_service_variable(name, value);
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
     variables.sort_by_cached_key(|(name, _)| (current_name(name).is_none(), name.clone()));
     for (name, value) in variables {
@@ -39,7 +39,7 @@ fn current_name(name: &str) -> Option<String> {
 }
 
 /// Whether Kubernetes has set this variable for a Service whose name begins with `vesta`.
-fn is_service_link(name: &str, value: &str) -> bool {
+fn is_kubernetes_service_variable(name: &str, value: &str) -> bool {
     const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
     let words: Vec<&str> = name.split('_').collect();
     let is_port =

@@ -72,19 +72,19 @@ impl Api {
     pub async fn set_deletion_cost(&self, pod: &str, cost: usize) -> Result<(), ApiError> {
         let patch = json!({ "metadata": { "annotations": { "controller.kubernetes.io/pod-deletion-cost": cost.to_string() } } });
         let request = self.pod_request(Method::PATCH, pod)?.header(CONTENT_TYPE, "application/merge-patch+json");
-        self.change_pod(pod, request.body(patch.to_string())).await
+        self.send_pod_request(pod, request.body(patch.to_string())).await
     }
 
     /// Deletes a pod, with its grace period.
     pub async fn delete_pod(&self, pod: &str) -> Result<(), ApiError> {
-        self.change_pod(pod, self.pod_request(Method::DELETE, pod)?).await
+        self.send_pod_request(pod, self.pod_request(Method::DELETE, pod)?).await
     }
 
     fn pod_request(&self, method: Method, pod: &str) -> Result<RequestBuilder, ApiError> {
         self.request(method, &["api", "v1", "namespaces", &self.namespace, "pods", pod])
     }
 
-    async fn change_pod(&self, pod: &str, request: RequestBuilder) -> Result<(), ApiError> {
+    async fn send_pod_request(&self, pod: &str, request: RequestBuilder) -> Result<(), ApiError> {
         self.send(request).await?.map(drop).ok_or_else(|| ApiError(format!("there is no pod {pod:?}")))
     }
 

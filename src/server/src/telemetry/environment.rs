@@ -62,14 +62,14 @@ impl Export {
         let mut variables =
             Variables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
         let invalid = |receiver: &String| TelemetryError::Receiver { receiver: receiver.clone() };
-        let configured = settings.otlp.as_ref().map(|text| http_url(text).ok_or_else(|| invalid(text))).transpose()?;
-        let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", boolean) == Some(true);
+        let configured = settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
+        let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", parse_boolean) == Some(true);
         let [traces, metrics, logs] = ["traces", "metrics", "logs"].map(|signal| {
             variables.destination(signal, configured.as_ref(), settings.protocol).filter(|_| !is_disabled)
         });
-        let ratio = variables.sampler(settings.trace_ratio);
-        variables.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", one_of(&[("cumulative", ())]));
-        let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", milliseconds);
+        let ratio = variables.sampling_ratio(settings.trace_ratio);
+        variables.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", choice_parser(&[("cumulative", ())]));
+        let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", parse_milliseconds);
         let [span_queue, log_queue] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
             let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
             variables.get(name, "a number from 1 to 1048576", size).unwrap_or(DEFAULT_QUEUE_SIZE)
@@ -110,7 +110,7 @@ impl Variables {
     }
 
     /// Reads an exporter option from `OTEL_EXPORTER_OTLP_<SIGNAL>_<OPTION>`, or else from `OTEL_EXPORTER_OTLP_<OPTION>`.
-    fn option<T>(
+    fn exporter_option<T>(
         &mut self,
         signal: &str,
         option: &str,
@@ -128,18 +128,18 @@ impl Variables {
         protocol: Option<OtlpProtocol>,
     ) -> Option<Destination> {
         let (url, protocol) = self.endpoint(signal, configured, protocol)?;
-        let mut path = |option| self.option(signal, option, "a path", |text| Some(PathBuf::from(text)));
+        let mut path = |option| self.exporter_option(signal, option, "a path", |text| Some(PathBuf::from(text)));
         let (ca, identity) = (path("CERTIFICATE"), path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY")));
         Some(Destination {
             url,
             protocol,
             headers: self
-                .option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
+                .exporter_option(signal, "HEADERS", "name=value,name=value", Headers::from_variable)
                 .unwrap_or_default(),
             timeout: self
-                .option(signal, "TIMEOUT", "a number of milliseconds", milliseconds)
+                .exporter_option(signal, "TIMEOUT", "a number of milliseconds", parse_milliseconds)
                 .unwrap_or(DEFAULT_TIMEOUT),
-            gzip: self.option(signal, "COMPRESSION", "gzip or none", one_of(&[("gzip", true), ("none", false)]))
+            gzip: self.exporter_option(signal, "COMPRESSION", "gzip or none", choice_parser(&[("gzip", true), ("none", false)]))
                 == Some(true),
             ca,
             identity,
@@ -153,16 +153,16 @@ impl Variables {
         protocol: Option<OtlpProtocol>,
     ) -> Option<(Url, OtlpProtocol)> {
         use OtlpProtocol::{Grpc, Http};
-        let upper = signal.to_uppercase();
+        let signal_uppercase = signal.to_uppercase();
         let exporter =
-            self.get(&format!("OTEL_{upper}_EXPORTER"), "otlp or none", one_of(&[("otlp", true), ("none", false)]));
-        let protocols = one_of(&[("grpc", Grpc), ("http/protobuf", Http)]);
-        let protocol = self.option(signal, "PROTOCOL", "grpc or http/protobuf", protocols).or(protocol);
+            self.get(&format!("OTEL_{signal_uppercase}_EXPORTER"), "otlp or none", choice_parser(&[("otlp", true), ("none", false)]));
+        let protocols = choice_parser(&[("grpc", Grpc), ("http/protobuf", Http)]);
+        let protocol = self.exporter_option(signal, "PROTOCOL", "grpc or http/protobuf", protocols).or(protocol);
         let scheme =
-            if self.option(signal, "INSECURE", "true or false", boolean) == Some(true) { "http" } else { "https" };
+            if self.exporter_option(signal, "INSECURE", "true or false", parse_boolean) == Some(true) { "http" } else { "https" };
         let url =
-            |text: &str| if text.contains("://") { http_url(text) } else { http_url(&format!("{scheme}://{text}")) };
-        let per_signal = self.get(&format!("OTEL_EXPORTER_OTLP_{upper}_ENDPOINT"), "an http or https URL", url);
+            |text: &str| if text.contains("://") { parse_http_url(text) } else { parse_http_url(&format!("{scheme}://{text}")) };
+        let per_signal = self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
         let has_path = per_signal.is_some();
         // `telemetry.otlp` defaults to gRPC, and the specification's variables to HTTP.
@@ -172,7 +172,7 @@ impl Variables {
             (_, None, Some(url)) => (url.clone(), Grpc),
             (Some(true), None, None) => {
                 let port = if protocol == Some(Grpc) { GRPC_PORT } else { HTTP_PORT };
-                (http_url(&format!("http://localhost:{port}"))?, Http)
+                (parse_http_url(&format!("http://localhost:{port}"))?, Http)
             }
         };
         let protocol = protocol.unwrap_or(match url.port() {
@@ -187,29 +187,29 @@ impl Variables {
     }
 
     /// The sampling ratio, or `None` if no span is to be exported.
-    fn sampler(&mut self, configured: f64) -> Option<f64> {
+    fn sampling_ratio(&mut self, configured: f64) -> Option<f64> {
         let fraction = |text: &str| text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
         let argument = self.get("OTEL_TRACES_SAMPLER_ARG", "a number from 0 to 1", fraction);
         let samplers = [("always_on", Some(1.0)), ("always_off", None), ("traceidratio", argument.or(Some(1.0)))];
-        let sampler = |text: &str| one_of(&samplers)(text.to_lowercase().trim_start_matches("parentbased_"));
+        let sampler = |text: &str| choice_parser(&samplers)(text.to_lowercase().trim_start_matches("parentbased_"));
         let expected = "always_on, always_off or traceidratio, with or without parentbased_";
         self.get("OTEL_TRACES_SAMPLER", expected, sampler).unwrap_or(argument.or(Some(configured)))
     }
 }
 
-fn one_of<T: Copy>(choices: &[(&str, T)]) -> impl Fn(&str) -> Option<T> {
+fn choice_parser<T: Copy>(choices: &[(&str, T)]) -> impl Fn(&str) -> Option<T> {
     |text| choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).map(|(_, value)| *value)
 }
 
-fn boolean(text: &str) -> Option<bool> {
-    one_of(&[("true", true), ("false", false)])(text)
+fn parse_boolean(text: &str) -> Option<bool> {
+    choice_parser(&[("true", true), ("false", false)])(text)
 }
 
-fn milliseconds(text: &str) -> Option<Duration> {
+fn parse_milliseconds(text: &str) -> Option<Duration> {
     text.parse::<u32>().ok().filter(|number| *number > 0).map(|number| Duration::from_millis(number.into()))
 }
 
-fn http_url(text: &str) -> Option<Url> {
+fn parse_http_url(text: &str) -> Option<Url> {
     Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()))
 }
 

@@ -39,12 +39,12 @@ pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 /// A filter for events that pass both [`filter`] and `is_wanted`. It rejects all spans, so an unexported span costs one comparison.
 pub(super) fn event_filter(
     directives: &str,
-    wanted: fn(&Metadata<'_>) -> bool,
+    is_wanted: fn(&Metadata<'_>) -> bool,
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
-    let wanted = filter_fn(move |metadata| metadata.is_event() && wanted(metadata));
+    let is_wanted = filter_fn(move |metadata| metadata.is_event() && is_wanted(metadata));
     let (by_level, handle) = reload::Layer::new(filter(directives)?);
     // The hint keeps `is_wanted` from lowering the maximum level.
-    Ok((FilterExt::<Registry>::and(by_level, wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
+    Ok((FilterExt::<Registry>::and(by_level, is_wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 
 /// The layer that writes events to `writer`, in colour if `colours` is set and the format is human-readable.

@@ -49,7 +49,7 @@ impl MetricsExport {
         registry: Arc<Registry>,
         signal: Arc<Signal>,
     ) -> Self {
-        Self { connection, resource: resource.into(), registry, signal, start: now() }
+        Self { connection, resource: resource.into(), registry, signal, start: now_unix_nanos() }
     }
 
     /// Exports immediately, then every `interval`, and once more when `stop` is cancelled.
@@ -74,7 +74,7 @@ impl MetricsExport {
             return self.signal.record_outcome(0, Some("cannot encode the metrics"));
         };
         let points = families.iter().map(|family| family.metric.len()).sum();
-        let interval = Interval { start: self.start, end: now() };
+        let interval = Interval { start: self.start, end: now_unix_nanos() };
         let metrics = families.into_iter().map(|family| convert_family(family, interval)).collect();
         let sent = self.connection.export_metrics(self.request(metrics)).await;
         self.signal.record_outcome(points, sent.err());
@@ -187,7 +187,7 @@ fn exemplar(exemplar: &prometheus::Exemplar) -> Option<Exemplar> {
     })
 }
 
-fn now() -> u64 {
+fn now_unix_nanos() -> u64 {
     clock::now().0 * 1_000_000
 }
 
@@ -217,9 +217,9 @@ mod tests {
         let sessions: gauge::Gauge = gauge::Gauge::default();
         sessions.set(-2);
         registry.register("sessions", "Sessions", sessions);
-        let took = histogram::Histogram::new([0.5, 1.0]);
-        [0.1, 0.2, 0.7, 9.0].into_iter().for_each(|seconds| took.observe(seconds));
-        registry.register_with_unit("took", "Time taken", Unit::Seconds, took);
+        let durations = histogram::Histogram::new([0.5, 1.0]);
+        [0.1, 0.2, 0.7, 9.0].into_iter().for_each(|seconds| durations.observe(seconds));
+        registry.register_with_unit("took", "Time taken", Unit::Seconds, durations);
         registry
     }
 
@@ -227,7 +227,7 @@ mod tests {
         encode(&registry()).expect("encoded").into_iter().map(|family| convert_family(family, INTERVAL)).collect()
     }
 
-    fn number(attributes: Vec<KeyValue>, value: f64) -> NumberDataPoint {
+    fn number_data_point_with(attributes: Vec<KeyValue>, value: f64) -> NumberDataPoint {
         NumberDataPoint {
             attributes,
             start_time_unix_nano: 1,
@@ -253,7 +253,7 @@ mod tests {
         let value = AnyValue { value: Some(any_value::Value::StringValue("a \"full\" queue\n".into())) };
         let label = KeyValue { key: "reason".into(), value: Some(value), ..KeyValue::default() };
         let expected = Sum {
-            data_points: vec![number(vec![label], 3.0)],
+            data_points: vec![number_data_point_with(vec![label], 3.0)],
             aggregation_temporality: AggregationTemporality::Cumulative.into(),
             is_monotonic: true,
         };
@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn a_gauge_stays_a_gauge() {
-        let expected = Gauge { data_points: vec![number(Vec::new(), -2.0)] };
+        let expected = Gauge { data_points: vec![number_data_point_with(Vec::new(), -2.0)] };
         assert_eq!(metrics()[1].data, Some(Data::Gauge(expected)));
     }
 

@@ -120,14 +120,14 @@ impl Otlp {
 
     /// The layer that exports the spans of node operations, whatever the log level.
     pub(super) fn span_layer(&self) -> Option<BoxedLayer> {
-        let is_ours = |metadata: &Metadata<'_>| {
+        let is_vesta_span = |metadata: &Metadata<'_>| {
             metadata.is_span() && *metadata.level() <= Level::INFO && metadata.target().starts_with("vesta")
         };
         let layer = tracing_opentelemetry::layer()
             .with_tracer(self.spans.as_ref()?.tracer("vesta"))
             .with_threads(false)
             .with_tracked_inactivity(false)
-            .with_filter(filter_fn(is_ours).with_max_level_hint(LevelFilter::INFO));
+            .with_filter(filter_fn(is_vesta_span).with_max_level_hint(LevelFilter::INFO));
         Some(layer.boxed())
     }
 

@@ -41,12 +41,12 @@ impl Collector for ProcessCollector {
         gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
         let open = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
         gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
-        let limit = read("/proc/self/limits").and_then(|text| files_limit(&text));
+        let limit = read("/proc/self/limits").and_then(|text| open_files_limit(&text));
         gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read("/proc/self/stat").and_then(|text| stat(&text)) {
             counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
-            let booted = read("/proc/stat").and_then(|text| boot_time(&text)).map(|booted| booted + stat.start_seconds);
-            gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", booted)?;
+            let start_time = read("/proc/stat").and_then(|text| boot_time(&text)).map(|start_time| start_time + stat.start_seconds);
+            gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", start_time)?;
             let age =
                 read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
             gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
@@ -95,7 +95,7 @@ fn resident_bytes(status: &str) -> Option<u64> {
 }
 
 /// The soft limit in `Max open files   20000   20000   files` of `/proc/self/limits`. None if there is no limit.
-fn files_limit(limits: &str) -> Option<u64> {
+fn open_files_limit(limits: &str) -> Option<u64> {
     line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
 }
 
@@ -135,17 +135,17 @@ mod tests {
     fn proc_files_are_parsed_correctly() {
         assert_eq!(resident_bytes("Name:\tvesta\nVmRSS:\t    2048 kB\nThreads:\t3\n"), Some(2 << 20));
         let limits = "Limit            Soft Limit  Hard Limit  Units\nMax open files   20000       30000       files\n";
-        assert_eq!(files_limit(limits), Some(20_000));
-        assert_eq!(files_limit("Max open files   unlimited   unlimited   files\n"), None);
-        let odd_name = "7 (a) R 1 (b) S 1 7 7 0 -1 0 9 0 0 0 150 50 0 0 20 0 4 0 1234 0 0";
-        assert_eq!(stat(odd_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
+        assert_eq!(open_files_limit(limits), Some(20_000));
+        assert_eq!(open_files_limit("Max open files   unlimited   unlimited   files\n"), None);
+        let stat_with_parentheses_in_name = "7 (a) R 1 (b) S 1 7 7 0 -1 0 9 0 0 0 150 50 0 0 20 0 4 0 1234 0 0";
+        assert_eq!(stat(stat_with_parentheses_in_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
         assert_eq!(boot_time("cpu 1 2 3\nbtime 1700000000\n"), Some(1_700_000_000.0));
         assert_eq!(stat(""), None);
     }
 
     #[cfg(target_os = "linux")]
     #[tokio::test]
-    async fn a_scrape_shows_the_process_under_the_usual_names() {
+    async fn scrape_has_the_standard_process_metrics() {
         let mut registry = Registry::default();
         registry.register_collector(Box::new(ProcessCollector::new()));
         let mut scraped = String::new();

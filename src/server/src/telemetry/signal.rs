@@ -230,11 +230,11 @@ mod tests {
     use crate::telemetry::logs;
     use crate::telemetry::tests::CapturedLog;
 
-    const QUEUE: usize = 2_048;
+    const QUEUE_LIMIT: usize = 2_048;
 
     #[test]
     fn collector_outage_and_recovery_are_each_logged_once() {
-        let signal = Signal::new("logs", "http://sink", QUEUE, &ExportMetrics::default());
+        let signal = Signal::new("logs", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
         let lines = CapturedLog::default();
         let layer = logs::layer(LogFormat::Human, lines.clone(), false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
@@ -244,17 +244,17 @@ mod tests {
             signal.record_outcome(4, None::<&str>);
         });
         let output = lines.text();
-        let [away, back] = *output.lines().collect::<Vec<_>>() else { panic!("{output}") };
-        assert!(away.contains("WARN") && away.contains("http://sink") && away.contains("error=refused"), "{away}");
-        assert!(back.contains("INFO") && back.contains("recovered"), "{back}");
+        let [outage_line, recovery_line] = *output.lines().collect::<Vec<_>>() else { panic!("{output}") };
+        assert!(outage_line.contains("WARN") && outage_line.contains("http://sink") && outage_line.contains("error=refused"), "{outage_line}");
+        assert!(recovery_line.contains("INFO") && recovery_line.contains("recovered"), "{recovery_line}");
         assert_eq!((signal.exported.get(), signal.dropped.get()), (5, 5));
     }
 
     #[test]
     fn export_queue_is_bounded_and_drops_are_counted() {
-        let signal = Signal::new("traces", "http://sink", QUEUE, &ExportMetrics::default());
-        let admitted = (0..QUEUE + 3).filter(|_| signal.try_reserve()).count();
-        assert_eq!((admitted, signal.dropped.get()), (QUEUE, 3));
+        let signal = Signal::new("traces", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
+        let admitted = (0..QUEUE_LIMIT + 3).filter(|_| signal.try_reserve()).count();
+        assert_eq!((admitted, signal.dropped.get()), (QUEUE_LIMIT, 3));
         signal.finish_batch(512, &Ok(()));
         assert!(signal.try_reserve(), "the queue has space again");
     }

@@ -61,9 +61,9 @@ mod tests {
         let (mut queue, guard) = Queue::new(writer, dropped.clone());
         (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
         assert!(dropped.get() > 0);
-        let mut kept = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];
-        reader.read_exact(&mut kept).expect("the lines that were not dropped are written");
+        let mut written_bytes = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];
+        reader.read_exact(&mut written_bytes).expect("the lines that were not dropped are written");
         drop((queue, guard));
-        assert_eq!(reader.read(&mut kept).expect("end of file"), 0);
+        assert_eq!(reader.read(&mut written_bytes).expect("end of file"), 0);
     }
 }

@@ -177,7 +177,7 @@ fn telemetry_with_sample_events(receiver: &str, metrics: &ExportMetrics) -> Tele
     let (dispatch, telemetry) =
         build(&settings, &export, Roles::SessionRouter, std::io::sink, false, metrics).expect("telemetry");
     tracing::dispatcher::with_default(&dispatch, || {
-        let _working = tracing::info_span!("take over a shard", shard = 3).entered();
+        let _span_guard = tracing::info_span!("take over a shard", shard = 3).entered();
         tracing::info!(shard = 3, "leads");
         tracing::info!(target: "h2::client", "an event from the exporter's connection");
         let _library = tracing::info_span!(target: "openraft::core", "a library's span").entered();
@@ -248,7 +248,7 @@ async fn unresponsive_collector_does_not_block_shutdown() {
     let port = ReservedPort::new();
     let address = port.address();
     // The kernel accepts connections, but nothing answers.
-    let _silent = port.0.listen(16).expect("listening");
+    let _unresponsive_listener = port.0.listen(16).expect("listening");
     let telemetry = telemetry_with_sample_events(&address, &ExportMetrics::default());
     let otlp = telemetry.with_metrics(Arc::new(Registry::default())).otlp.expect("a receiver is set");
     otlp.shutdown(Duration::from_millis(50)).await;

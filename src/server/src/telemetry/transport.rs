@@ -56,7 +56,7 @@ impl Connection {
             OtlpProtocol::Grpc => grpc_channel(destination).map(Transport::Grpc),
             OtlpProtocol::Http => http_client(destination).map(Transport::Http),
         };
-        let transport = transport.map_err(|error| TelemetryError::Connection(with_causes(&*error)))?;
+        let transport = transport.map_err(|error| TelemetryError::Connection(format_with_causes(&*error)))?;
         Ok(Self { destination: destination.clone(), transport, headers: headers.clone(), runtime: Handle::current() })
     }
 
@@ -108,10 +108,10 @@ impl HttpClient for Connection {
         self.add_headers(&mut headers);
         let request = client.post(self.destination.url.clone()).headers(headers.into_headers()).body(body);
         let response = AbortOnDropHandle::new(self.runtime.spawn(async { request.send().await })).await?;
-        let response = response.map_err(|error| with_causes(&error.without_url()))?;
-        let mut answer = http::Response::new(Bytes::new());
-        (*answer.status_mut(), *answer.headers_mut()) = (response.status(), response.headers().clone());
-        Ok(answer)
+        let response = response.map_err(|error| format_with_causes(&error.without_url()))?;
+        let mut empty_response = http::Response::new(Bytes::new());
+        (*empty_response.status_mut(), *empty_response.headers_mut()) = (response.status(), response.headers().clone());
+        Ok(empty_response)
     }
 }
 
@@ -155,7 +155,7 @@ fn read(path: &Path) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
-fn with_causes(error: &(dyn Error + 'static)) -> String {
+fn format_with_causes(error: &(dyn Error + 'static)) -> String {
     let causes: Vec<_> =
         std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string).collect();
     causes.join(": ")

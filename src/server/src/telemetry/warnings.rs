@@ -12,7 +12,7 @@ use vesta_admin::nodes::Warning;
 use vesta_admin::types::{Time, now};
 
 const WARNINGS_MAX: usize = 50;
-const CHARS_MAX: usize = 500;
+const MESSAGE_CHARS_MAX: usize = 500;
 
 static RECENT: Mutex<VecDeque<Warning>> = Mutex::new(VecDeque::new());
 
@@ -29,7 +29,7 @@ impl<S: Subscriber> Layer<S> for Recorder {
         // If a field cannot be formatted, keep the text written so far.
         let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
         let (level, message) =
-            (event.metadata().level().as_str().to_lowercase(), text.chars().take(CHARS_MAX).collect());
+            (event.metadata().level().as_str().to_lowercase(), text.chars().take(MESSAGE_CHARS_MAX).collect());
         let mut recent = RECENT.lock();
         if recent.len() == WARNINGS_MAX {
             recent.pop_front();

@@ -6,21 +6,21 @@ type Values<'a> = Vec<Option<Cow<'a, str>>>;
 
 /// Parses a statement that starts with `prefix`. Returns the table name, the column list if there is one, and the remaining text.
 pub(super) fn parse_target<'a>(statement: &'a str, prefix: &str) -> Option<(String, Option<Vec<String>>, &'a str)> {
-    let plain = |name: &str| name.rsplit('.').next().unwrap_or(name).trim_matches('"').to_lowercase();
+    let normalize_name = |name: &str| name.rsplit('.').next().unwrap_or(name).trim_matches('"').to_lowercase();
     let text = statement.strip_prefix(prefix)?;
     let (name, rest) = text.split_at(text.find([' ', '('])?);
-    let Some(list) = rest.trim_start().strip_prefix('(') else { return Some((plain(name), None, rest)) };
+    let Some(list) = rest.trim_start().strip_prefix('(') else { return Some((normalize_name(name), None, rest)) };
     let (mut columns, mut start, mut depth) = (Vec::new(), 0, 0);
     for (index, character) in list.char_indices() {
         if depth == 0 && matches!(character, ',' | ')') {
             let word = list[start..index].trim_start().split([' ', '(']).next()?;
             columns.extend(
-                (!["CONSTRAINT", "PRIMARY", "UNIQUE", "FOREIGN", "CHECK"].contains(&word)).then(|| plain(word)),
+                (!["CONSTRAINT", "PRIMARY", "UNIQUE", "FOREIGN", "CHECK"].contains(&word)).then(|| normalize_name(word)),
             );
             start = index + 1;
         }
         match character {
-            ')' if depth == 0 => return Some((plain(name), Some(columns), &list[start..])),
+            ')' if depth == 0 => return Some((normalize_name(name), Some(columns), &list[start..])),
             ')' => depth -= 1,
             '(' => depth += 1,
             _ => {}
