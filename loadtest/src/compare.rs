@@ -148,7 +148,7 @@ mod tests {
         runs(&lines.iter().map(String::as_str).collect::<Vec<_>>())
     }
 
-    fn line_of<'a>(text: &'a str, name: &str) -> &'a str {
+    fn line_starting_with<'a>(text: &'a str, name: &str) -> &'a str {
         text.lines().find(|line| line.trim_start().starts_with(name)).expect("it is there")
     }
 
@@ -156,17 +156,17 @@ mod tests {
     fn comparison_shows_medians_and_marks_changes_beyond_the_spread() {
         let text = compare(&runs_with_p99("vesta", &[2.0, 2.1, 1.9]), &runs_with_p99("vesta", &[1.0, 1.1, 0.9]));
         assert!(text.starts_with("vesta, chat: pairs 100 (runs: 3 and 3)\n"), "{text}");
-        let words: Vec<_> = line_of(&text, "p99 ms").split_whitespace().collect();
+        let words: Vec<_> = line_starting_with(&text, "p99 ms").split_whitespace().collect();
         assert_eq!(words, ["p99", "ms", "2", "1", "-50.0", "%", "*"]);
-        assert!(line_of(&text, "lost").ends_with("0.0 %"));
+        assert!(line_starting_with(&text, "lost").ends_with("0.0 %"));
         let near = compare(&runs_with_p99("vesta", &[2.0, 2.5, 1.9]), &runs_with_p99("vesta", &[1.8, 1.9, 2.3]));
-        assert!(line_of(&near, "p99 ms").ends_with("-5.0 %"), "{near}");
+        assert!(line_starting_with(&near, "p99 ms").ends_with("-5.0 %"), "{near}");
     }
 
     #[test]
     fn single_run_is_marked_as_having_unknown_spread() {
         let text = compare(&runs_with_p99("vesta", &[2.0]), &runs_with_p99("vesta", &[1.0, 1.1]));
-        assert!(line_of(&text, "p99 ms").ends_with('?'), "{text}");
+        assert!(line_starting_with(&text, "p99 ms").ends_with('?'), "{text}");
     }
 
     #[test]

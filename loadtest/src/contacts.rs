@@ -136,12 +136,12 @@ impl ContactGroups {
         let logged_in = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
         progress.begin_stage("making rosters", logged_in.len() as u64);
         // Run all users concurrently, because they wait for each other.
-        let all = logged_in.len();
+        let concurrency = logged_in.len();
         let subscribe = |mut user: User| async move {
             self.subscribe_to_contacts(&mut user).await?;
             Ok(user)
         };
-        for_each(logged_in, all, progress, subscribe).await
+        for_each(logged_in, concurrency, progress, subscribe).await
     }
 
     async fn subscribe_to_contacts(&self, user: &mut User) -> Result<(), Error> {
@@ -151,13 +151,13 @@ impl ContactGroups {
         if roster.items.iter().any(|item| !contacts.contains(&item.jid.to_bare())) {
             return Err(Error::Usage(format!("{} has other contacts: use other accounts", user.jid.bare_str())));
         }
-        let has = |contact: &BareJid, states: &[Subscription]| {
+        let has_subscription = |contact: &BareJid, states: &[Subscription]| {
             roster.items.iter().any(|item| item.jid.to_bare() == *contact && states.contains(&item.subscription))
         };
         let mut missing = contacts;
-        missing.retain(|contact| !has(contact, &[Subscription::Both]));
+        missing.retain(|contact| !has_subscription(contact, &[Subscription::Both]));
         let mut out = b"<presence/>".to_vec();
-        for contact in missing.iter().filter(|contact| !has(contact, &[Subscription::To])) {
+        for contact in missing.iter().filter(|contact| !has_subscription(contact, &[Subscription::To])) {
             presence(PresenceType::Subscribe, contact.clone()).write(&mut out, None);
         }
         user.stream.send_raw(&out).await?;

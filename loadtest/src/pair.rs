@@ -82,7 +82,7 @@ struct ReceivingEnd {
 
 /// The state that all pairs of a process share.
 #[derive(Clone, Debug)]
-pub struct Shared {
+pub struct SharedState {
     /// Records the pairs' events and latencies.
     pub recorder: Arc<Recorder>,
     /// Counts the received messages for the progress display.
@@ -97,9 +97,9 @@ impl Pair {
         writer: ProbeWriter,
         pacing: Pacing,
         wake: Arc<Notify>,
-        shared: &Shared,
+        shared: &SharedState,
     ) -> Self {
-        let Shared { recorder, progress } = shared.clone();
+        let SharedState { recorder, progress } = shared.clone();
         let (reader, order) = (ProbeReader::messages(), SequenceTracker::default());
         let (received, sent_us, counter) = (0, Vec::new(), None);
         let incoming = ReceivingEnd {

@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_uses_cpu_and_memory() {
+    fn usage_is_read_for_a_live_process_and_fails_for_a_missing_one() {
         assert!(Processes::current().memory_bytes().expect("/proc is readable") > 100 * 1024);
         assert!(Processes::current().usage().expect("/proc is readable").context_switches > 0);
         assert!(Processes { pids: vec![u32::MAX] }.usage().is_err());

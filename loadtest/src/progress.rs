@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stage_is_finished_when_all_is_done() {
+    async fn stage_finishes_when_all_items_are_complete() {
         let progress = Progress::default();
         progress.begin_stage("nothing", 0);
         progress.finished().await;

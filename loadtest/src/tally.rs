@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn tallies_of_two_processes_add_up_to_that_of_one() {
+    fn merged_tallies_equal_a_single_tally_of_all_samples() {
         let mut sum = json_round_trip(&tally(1, &[90, 5_000_017], &[3, 4]));
         sum.merge(json_round_trip(&tally(2, &[17, 90, 1_234_567], &[1, 1, 1])));
         assert_eq!(sum, tally(3, &[17, 90, 90, 1_234_567, 5_000_017], &[4, 5, 1]));

@@ -207,7 +207,7 @@ mod tests {
     use clap::Parser;
 
     #[derive(Parser)]
-    struct Line {
+    struct CommandLine {
         #[command(flatten)]
         target: TargetArguments,
     }
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn target_with_several_servers_splits_into_one_per_server() {
         let line = ["", "--server", "127.0.0.1:1", "--server", "127.0.0.1:2", "--security", "clear"];
-        let target = Line::try_parse_from(line).expect("well-formed").target;
+        let target = CommandLine::try_parse_from(line).expect("well-formed").target;
         let each: Vec<_> = target.per_server().map(|one| (one.servers, one.security)).collect();
         let servers: Vec<SocketAddr> = target.servers;
         assert_eq!(each, [(vec![servers[0]], Security::Clear), (vec![servers[1]], Security::Clear)]);

@@ -26,7 +26,7 @@ use crate::contacts::send_initial_presence;
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::pair::{Pacing, Pair, Shared};
+use crate::pair::{Pacing, Pair, SharedState};
 use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::progress::Progress;
@@ -100,17 +100,17 @@ impl Scenario for Archive {
         let (pair_accounts, progress) =
             (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
         let mut archives = Vec::new();
-        for couple in pair_accounts.chunks_exact(2) {
-            archives.push(self.open(&target, couple, &progress).await?);
+        for pair in pair_accounts.chunks_exact(2) {
+            archives.push(self.open(&target, pair, &progress).await?);
         }
         worker.wait_at(Barrier::Connected).await?;
-        let (all, hidden_progress) = (archives.len(), Progress::default());
+        let (concurrency, hidden_progress) = (archives.len(), Progress::default());
         let recorder = Recorder::default();
         worker.wait_at(Barrier::Begin).await?;
         recorder.begin();
         progress
             .begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
-        for_each(archives, all, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress)).await?;
+        for_each(archives, concurrency, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress)).await?;
         worker.wait_at(Barrier::End).await?;
         Ok(recorder.take_tally())
     }
@@ -123,7 +123,7 @@ impl Scenario for Archive {
             .with("page_messages", self.page_messages)
             .with_cost("pages", run.tally.events(), &run.cost())
             .with_latencies(&run.tally.latencies);
-        let report = POSITION_NAMES.iter().fold(report, |report, place| report.with_named_latencies(place, &run.tally));
+        let report = POSITION_NAMES.iter().fold(report, |report, start| report.with_named_latencies(start, &run.tally));
         Ok(report.with_timeline(&run.tally))
     }
 }
@@ -157,7 +157,7 @@ impl Archive {
 
     /// Sends messages from the first account to the second until `progress` is complete.
     async fn fill(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
-        let shared = Shared { recorder: Arc::default(), progress: progress.clone() };
+        let shared = SharedState { recorder: Arc::default(), progress: progress.clone() };
         let wakers: [Arc<Notify>; WRITERS] = Default::default();
         let mut pairs = Vec::new();
         for (number, waker) in wakers.iter().enumerate() {
@@ -188,8 +188,8 @@ impl Archive {
     async fn measure_reads(&self, archive: OpenArchive, recorder: &Recorder, progress: &Progress) -> Result<(), Error> {
         let OpenArchive { mut stream, start_positions } = archive;
         for _ in 0..self.rounds {
-            for (name, place) in POSITION_NAMES.into_iter().zip(&start_positions) {
-                let mut position = place.clone();
+            for (name, start) in POSITION_NAMES.into_iter().zip(&start_positions) {
+                let mut position = start.clone();
                 for _ in 0..self.pages {
                     let requested_us = recorder.now_us();
                     let page = fetch_page(&mut stream, self.page_messages, position).await?;
@@ -215,9 +215,9 @@ impl ArchiveIndex {
     /// The starting position for each of the [`POSITION_NAMES`], with at least `read_count` messages after it.
     fn start_positions(&self, read_count: u64) -> [Position; 3] {
         let end = self.messages.saturating_sub(read_count);
-        let last_within = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
+        let last_page_start_up_to = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
         [0, end / 2, end]
-            .map(|offset_max| last_within(offset_max).map_or(Position::First, |(_, position)| position.clone()))
+            .map(|offset_max| last_page_start_up_to(offset_max).map_or(Position::First, |(_, position)| position.clone()))
     }
 }
 
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn pages_are_read_at_the_start_in_the_middle_and_at_the_end() {
-        let places = |messages: u64, read| {
+        let start_positions = |messages: u64, read| {
             let position = |before: u64| match before {
                 0 => Position::First,
                 _ => Position::After(before.to_string()),
@@ -284,8 +284,8 @@ mod tests {
             ArchiveIndex { messages, page_starts }.start_positions(read)
         };
         let after = |id: &str| Position::After(id.into());
-        assert_eq!(places(100_000, 500), [Position::First, after("49750"), after("99500")]);
-        assert_eq!(places(1_600, 500), [Position::First, after("500"), after("1000")]);
-        assert_eq!(places(500, 500), [Position::First, Position::First, Position::First]);
+        assert_eq!(start_positions(100_000, 500), [Position::First, after("49750"), after("99500")]);
+        assert_eq!(start_positions(1_600, 500), [Position::First, after("500"), after("1000")]);
+        assert_eq!(start_positions(500, 500), [Position::First, Position::First, Position::First]);
     }
 }

@@ -81,7 +81,7 @@ pub(super) struct Participant {
     /// The number of messages received or no longer expected.
     received: u64,
     /// Tracks the message order of each speaker, keyed by the speaker's index.
-    orders: HashMap<u64, SequenceTracker>,
+    sequence_trackers: HashMap<u64, SequenceTracker>,
     /// A hash of all message numbers in order of arrival.
     arrival_hash: DefaultHasher,
     writer: ProbeWriter,
@@ -105,7 +105,7 @@ impl Participant {
             window,
             scheduled: 0,
             received: 0,
-            orders: HashMap::new(),
+            sequence_trackers: HashMap::new(),
             arrival_hash: DefaultHasher::new(),
             writer,
             reader,
@@ -151,9 +151,9 @@ impl Participant {
             return Err(vesta_client::Error::Closed.into());
         }
         let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
-        let (speaker_count, orders, arrival_hash) = (self.speaker_count, &mut self.orders, &mut self.arrival_hash);
+        let (speaker_count, sequence_trackers, arrival_hash) = (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_hash);
         self.reader.scan(bytes, |probe| {
-            let order = orders.entry(probe.number % speaker_count).or_default();
+            let order = sequence_trackers.entry(probe.number % speaker_count).or_default();
             probe.number.hash(arrival_hash);
             if order.record(probe.number / speaker_count) {
                 numbers.push(probe.number);
@@ -168,7 +168,7 @@ impl Participant {
     fn add_to(&self, tally: &mut Tally) {
         let empty = SequenceTracker::default();
         for index in 0..self.speaker_count.min(self.scheduled) {
-            let order = self.orders.get(&index).unwrap_or(&empty);
+            let order = self.sequence_trackers.get(&index).unwrap_or(&empty);
             let sent = (self.scheduled + self.speaker_count - 1 - index) / self.speaker_count;
             tally.add("lost", order.lost(sent));
             tally.add("doubled", order.duplicates);

@@ -25,7 +25,7 @@ use crate::contacts::send_initial_presence;
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::pair::{ACKNOWLEDGED, Pacing, Pair, Shared};
+use crate::pair::{ACKNOWLEDGED, Pacing, Pair, SharedState};
 use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::recorder::Recorder;
@@ -145,14 +145,14 @@ impl Chat {
     ) -> Result<Tally, Error> {
         let streams = self.connect_all(worker, remote).await?;
         worker.wait_at(Barrier::Connected).await?;
-        let shared = Shared { recorder: Arc::new(Recorder::default()), progress: worker.progress.clone() };
+        let shared = SharedState { recorder: Arc::new(Recorder::default()), progress: worker.progress.clone() };
         let wakers: Vec<Arc<Notify>> = streams.iter().map(|_| Arc::default()).collect();
         let schedule = self.schedule(worker, streams.len() as u64);
         let mut tasks = JoinSet::new();
         for (number, (streams, waker)) in streams.into_iter().zip(&wakers).enumerate() {
             let writer = ProbeWriter::messages(&streams.to, self.size);
-            let pace = schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
-            let pair = Pair::new(streams.sender, streams.receiver, writer, pace, waker.clone(), &shared);
+            let pacing = schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
+            let pair = Pair::new(streams.sender, streams.receiver, writer, pacing, waker.clone(), &shared);
             tasks.spawn(if self.acknowledge { pair.with_acks() } else { pair }.run());
         }
         tokio::select! {
@@ -162,7 +162,7 @@ impl Chat {
                 task_result(ended)?;
                 return Err(Error::TimedOut("a message"));
             }
-            paced = wake_on_schedule(schedule, &shared.recorder, &wakers) => return Err(paced),
+            pacing_error = wake_on_schedule(schedule, &shared.recorder, &wakers) => return Err(pacing_error),
         }
         wakers.iter().for_each(|waker| waker.notify_one());
         let mut tally = Tally::default();
@@ -215,17 +215,17 @@ impl Chat {
         pair_accounts: &[Account],
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<PairStreams, Error> {
-        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
+        let [sender_account, receiver_account] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
         let mechanism = self.common.mechanism;
-        let (mut sender, _) = log_in(target, romeo, mechanism, "chat").await?;
-        let (target, juliet) = match remote {
-            None => (target, juliet),
+        let (mut sender, _) = log_in(target, sender_account, mechanism, "chat").await?;
+        let (target, receiver_account) = match remote {
+            None => (target, receiver_account),
             Some((target, accounts)) => {
-                let missing = || Error::Usage(format!("the other server has no account {}", juliet.name));
-                (target, accounts.iter().find(|it| it.name == juliet.name).ok_or_else(missing)?)
+                let missing = || Error::Usage(format!("the other server has no account {}", receiver_account.name));
+                (target, accounts.iter().find(|it| it.name == receiver_account.name).ok_or_else(missing)?)
             }
         };
-        let (mut receiver, jid) = log_in(target, juliet, mechanism, "chat").await?;
+        let (mut receiver, jid) = log_in(target, receiver_account, mechanism, "chat").await?;
         send_initial_presence(&mut receiver, &jid).await?;
         if self.acknowledge {
             enable(&mut sender, false).await?;
@@ -304,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_pair_has_two_accounts_of_its_own() {
+    fn pairs_do_not_share_accounts() {
         let account = |name: &str| Account { name: name.into(), password: String::new(), salted: None };
         let accounts = ["a", "b", "c", "d", "e"].map(account);
         let names = |pairs| {

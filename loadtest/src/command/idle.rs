@@ -70,7 +70,7 @@ impl Scenario for Idle {
         worker.wait_at(Barrier::End).await?;
         let mut tally = Tally::default();
         tally.add("sessions", streams.len() as u64);
-        tally.add("sessions_lost", streams.iter_mut().filter_map(is_lost).count() as u64);
+        tally.add("sessions_lost", streams.iter_mut().filter_map(check_disconnected).count() as u64);
         Ok(tally)
     }
 
@@ -78,8 +78,8 @@ impl Scenario for Idle {
         let sessions = run.tally.count("sessions");
         let (before, after) = (run.memory_bytes(Barrier::Start), run.memory_bytes(Barrier::Settled));
         let logins = run.cost_between(Barrier::Start, Barrier::Connected);
-        let hold = run.cost();
-        let per_second = |amount: f64| amount / hold.elapsed.as_secs_f64();
+        let idle_cost = run.cost();
+        let per_second = |amount: f64| amount / idle_cost.elapsed.as_secs_f64();
         Ok(Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("sessions", sessions)
@@ -87,16 +87,16 @@ impl Scenario for Idle {
             .with("memory_before_bytes", before)
             .with("memory_after_bytes", after)
             .with_number("bytes_per_session", after.saturating_sub(before) as f64 / sessions.max(1) as f64)
-            .with_number("idle_cpu_percent", per_second(hold.server.cpu_s()) * 100.0)
-            .with_number("idle_context_switches_per_second", per_second(hold.server.context_switches as f64))
-            .with_number("idle_disk_written_bytes_per_second", per_second(hold.disk_written_bytes as f64))
+            .with_number("idle_cpu_percent", per_second(idle_cost.server.cpu_s()) * 100.0)
+            .with_number("idle_context_switches_per_second", per_second(idle_cost.server.context_switches as f64))
+            .with_number("idle_disk_written_bytes_per_second", per_second(idle_cost.disk_written_bytes as f64))
             .with_number("logins_per_second", sessions as f64 / logins.elapsed.as_secs_f64())
             .with("sessions_lost", run.tally.count("sessions_lost")))
     }
 }
 
 /// Returns `Some` if the server has closed the connection. Discards any data received, such as presence or whitespace.
-fn is_lost(stream: &mut Stream) -> Option<()> {
+fn check_disconnected(stream: &mut Stream) -> Option<()> {
     loop {
         match stream.read_raw().now_or_never() {
             None => return None,

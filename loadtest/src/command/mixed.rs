@@ -157,12 +157,12 @@ impl SimulatedUser {
         recorder: Arc<Recorder>,
     ) -> Self {
         let is_idle = random.fraction() * 100.0 < f64::from(behavior.idle_percent);
-        let never =
+        let idle_behavior =
             Behavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
         Self {
             user,
             groups,
-            behavior: if is_idle { never } else { behavior },
+            behavior: if is_idle { idle_behavior } else { behavior },
             random,
             logged_in_us: recorder.now_us(),
             recorder,
@@ -210,9 +210,9 @@ impl SimulatedUser {
 
     fn handle_input(&mut self, bytes: &[u8]) {
         let Self { messages, presences, recorder, tally, logged_in_us, .. } = self;
-        let (now_us, own) = (recorder.now_us(), self.user.number as u64);
+        let (now_us, own_number) = (recorder.now_us(), self.user.number as u64);
         let mut count = |name, probe: Probe| {
-            if probe.number != own && probe.sent_us >= *logged_in_us {
+            if probe.number != own_number && probe.sent_us >= *logged_in_us {
                 tally.add(name, 1);
                 recorder.record(now_us, [probe.sent_us]);
             }
@@ -222,8 +222,8 @@ impl SimulatedUser {
     }
 
     async fn send_message(&mut self, due: Instant) -> Result<(), Error> {
-        let circle = self.groups.group_of(self.user.number);
-        let others: Vec<usize> = circle.filter(|other| *other != self.user.number).collect();
+        let group = self.groups.group_of(self.user.number);
+        let others: Vec<usize> = group.filter(|other| *other != self.user.number).collect();
         let contact = self.groups.jid(others[self.random.below(others.len())])?;
         self.tally.add("messages_sent", 1);
         self.send(&ProbeWriter::messages(contact.as_str(), MESSAGE_BYTES), due).await
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn user_actions_follow_the_configured_rates() {
-        let habits = Behavior {
+        let behavior = Behavior {
             idle_percent: 0,
             messages_per_minute: 6.0,
             presences_per_minute: 3.0,
@@ -268,10 +268,10 @@ mod tests {
             away_s: 0,
         };
         let mut random = Random::new(1, 1);
-        let acts: Vec<_> = (0..10_000).filter_map(|_| habits.next_action(&mut random)).collect();
-        let minutes = acts.iter().map(|(wait, _)| wait.as_secs_f64()).sum::<f64>() / 60.0;
+        let actions: Vec<_> = (0..10_000).filter_map(|_| behavior.next_action(&mut random)).collect();
+        let minutes = actions.iter().map(|(wait, _)| wait.as_secs_f64()).sum::<f64>() / 60.0;
         assert!((950.0..1050.0).contains(&minutes), "{minutes} minutes");
-        let count = |which| acts.iter().filter(|(_, action)| *action == which).count();
+        let count = |expected| actions.iter().filter(|(_, action)| *action == expected).count();
         assert!((5_800..6_200).contains(&count(Action::SendMessage)));
         assert!((2_800..3_200).contains(&count(Action::ChangePresence)));
         assert!((800..1_200).contains(&count(Action::LogOutAndIn)));
@@ -279,13 +279,13 @@ mod tests {
 
     #[test]
     fn user_with_zero_rates_takes_no_action() {
-        let habits = Behavior {
+        let behavior = Behavior {
             idle_percent: 0,
             messages_per_minute: 0.0,
             presences_per_minute: 0.0,
             logouts_per_minute: 0.0,
             away_s: 0,
         };
-        assert_eq!(habits.next_action(&mut Random::new(1, 1)), None);
+        assert_eq!(behavior.next_action(&mut Random::new(1, 1)), None);
     }
 }

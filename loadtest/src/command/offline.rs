@@ -86,16 +86,16 @@ impl Scenario for Offline {
             (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
         let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
         progress.begin_stage("logging in", pair_accounts.len() as u64);
-        let connect = |couple| self.connect(&context.target, couple);
+        let connect = |pair| self.connect(&context.target, pair);
         let senders = for_each(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
         worker.wait_at(Barrier::Connected).await?;
         context.recorder.begin();
         // The progress display counts messages, so `for_each` gets a separate, hidden counter for pairs.
-        let (all, messages, hidden_progress) =
+        let (concurrency, messages, hidden_progress) =
             (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin_stage("writing", messages);
         let recipients =
-            for_each(senders, all, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
+            for_each(senders, concurrency, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
         worker.wait_at(Barrier::Begin).await?;
         progress.begin_stage("fetching", messages);
         let fetch = |recipient| self.fetch(&context, recipient);
@@ -134,10 +134,10 @@ pub(super) fn with_phase(report: Report, name: &str, events: u64, cost: &Resourc
 
 impl Offline {
     async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
-        let [romeo, juliet] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
-        let (mut stream, _) = log_in(target, romeo, self.common.mechanism, "offline").await?;
+        let [sender, recipient] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
+        let (mut stream, _) = log_in(target, sender, self.common.mechanism, "offline").await?;
         enable(&mut stream, false).await?;
-        Ok(Sender { stream, to: juliet })
+        Ok(Sender { stream, to: recipient })
     }
 
     /// Writes all messages of a pair, and returns when they are acknowledged.
@@ -183,7 +183,7 @@ impl Offline {
         let (mut reader, mut order, mut received) = (ProbeReader::messages(), SequenceTracker::default(), 0);
         let requested_us = recorder.now_us();
         stream.send_raw(b"<presence/>").await?;
-        let mut take = |bytes: &[u8]| {
+        let mut count_received = |bytes: &[u8]| {
             let mut new = 0;
             reader.scan(bytes, |probe| new += u64::from(order.record(probe.number)));
             recorder.record(recorder.now_us(), std::iter::repeat_n(requested_us, new as usize));
@@ -195,7 +195,7 @@ impl Offline {
         let mut is_waiting = expected > 0;
         while is_waiting {
             match read(&mut stream, "a message").await {
-                Ok(bytes) => is_waiting = take(&bytes) < expected,
+                Ok(bytes) => is_waiting = count_received(&bytes) < expected,
                 // The remaining messages are lost.
                 Err(Error::TimedOut(_)) => is_waiting = false,
                 Err(error) => return Err(error),
@@ -203,7 +203,7 @@ impl Offline {
         }
         stream.end().await?;
         while let Ok(bytes) = read(&mut stream, "the end").await {
-            take(&bytes);
+            count_received(&bytes);
         }
         let mut tally = Tally::default();
         tally.add("lost", order.lost(self.messages_each).saturating_sub(bounced));

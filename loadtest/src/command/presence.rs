@@ -113,7 +113,7 @@ struct Member {
     /// The number of presences received or no longer expected.
     received: u64,
     /// Tracks the presence order of each sender, by position in the contact group.
-    orders: Vec<SequenceTracker>,
+    sequence_trackers: Vec<SequenceTracker>,
     writer: ProbeWriter,
     reader: ProbeReader,
     recorder: Arc<Recorder>,
@@ -127,7 +127,7 @@ impl Member {
             contacts: contacts as u64,
             rounds: 0,
             received: 0,
-            orders: vec![SequenceTracker::default(); contacts + 1],
+            sequence_trackers: vec![SequenceTracker::default(); contacts + 1],
             writer: ProbeWriter::presences(),
             reader: ProbeReader::presences(),
             recorder: recorder.clone(),
@@ -158,10 +158,10 @@ impl Member {
             return Err(vesta_client::Error::Closed.into());
         }
         let mut sent_us = Vec::new();
-        let (position, orders) = (self.position, &mut self.orders);
+        let (position, sequence_trackers) = (self.position, &mut self.sequence_trackers);
         self.reader.scan(bytes, |probe| {
             let (sender, round) = (probe.number >> ROUND_BITS, probe.number & ((1 << ROUND_BITS) - 1));
-            let order = orders.get_mut(sender as usize).filter(|_| sender != position);
+            let order = sequence_trackers.get_mut(sender as usize).filter(|_| sender != position);
             if order.is_some_and(|order| order.record(round)) {
                 sent_us.push(probe.sent_us);
             }
@@ -173,7 +173,7 @@ impl Member {
     }
 
     fn add_to(&self, tally: &mut Tally) {
-        for (_, order) in self.orders.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position) {
+        for (_, order) in self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position) {
             tally.add("lost", order.lost(self.rounds));
             tally.add("doubled", order.duplicates);
             tally.add("overtaken", order.reordered);

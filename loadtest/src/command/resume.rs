@@ -96,7 +96,7 @@ impl Scenario for Resume {
         let began_us = recorder.now_us();
         drop(streams);
         progress.begin_stage("resuming", sessions.len() as u64);
-        let (is_reported, refused) = (AtomicBool::new(false), AtomicU64::new(0));
+        let (is_error_printed, refused) = (AtomicBool::new(false), AtomicU64::new(0));
         let resume = async |session: Session| {
             for attempt in 0..self.attempts {
                 match self.resume(&context, &session).await {
@@ -104,7 +104,7 @@ impl Scenario for Resume {
                         recorder.record(recorder.now_us(), [began_us]);
                         return Ok(Some(stream));
                     }
-                    Err(error) if !is_reported.swap(true, Ordering::Relaxed) => {
+                    Err(error) if !is_error_printed.swap(true, Ordering::Relaxed) => {
                         eprintln!("first failed resumption: {error}")
                     }
                     Err(_) => {}

@@ -111,8 +111,8 @@ impl Scenario for Rooms {
             .with_cost("deliveries", run.tally.events(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
-        let entered = (self.rooms * self.occupants) as u64;
-        let report = with_phase(report, "entered", entered, &run.cost_between(Barrier::Start, Barrier::Connected));
+        let join_count = (self.rooms * self.occupants) as u64;
+        let report = with_phase(report, "entered", join_count, &run.cost_between(Barrier::Start, Barrier::Connected));
         // Omit `speakers` unless it is set, so that reports stay comparable with those that lack the field.
         let report = match self.speakers {
             Some(_) => report.with("speakers", self.speakers()),
@@ -142,7 +142,7 @@ impl Rooms {
         let address = format!("load{}-{room}@{service}", std::process::id());
         let address = BareJid::parse(&address).map_err(|error| Error::Usage(format!("{address}: {error}")))?;
         let (all_joined, _) = watch::channel(false);
-        let listening = Mutex::new(JoinSet::new());
+        let drain_tasks = Mutex::new(JoinSet::new());
         let join_occupant = async |index: usize| {
             let (mut stream, _) = log_in(target, &accounts[index], self.common.mechanism, "room").await?;
             join_room(&mut stream, &address, &format!("occupant{index}")).await?;
@@ -151,15 +151,15 @@ impl Rooms {
             }
             progress.add(1);
             let listener = drain_until_all_joined(index, stream, all_joined.subscribe());
-            listening.lock().unwrap_or_else(PoisonError::into_inner).spawn(listener);
+            drain_tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(listener);
             Ok::<_, Error>(())
         };
         Box::pin(join_occupant(0)).await?;
         for_each(1..accounts.len(), CONCURRENCY, &Progress::default(), join_occupant).await?;
         all_joined.send_replace(true);
-        let mut listening = listening.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let mut drain_tasks = drain_tasks.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut streams = Vec::with_capacity(accounts.len());
-        while let Some(ended) = listening.join_next().await {
+        while let Some(ended) = drain_tasks.join_next().await {
             streams.push(ended.map_err(Error::task)??);
         }
         streams.sort_by_key(|(index, _)| *index);

@@ -7,14 +7,14 @@ pub struct Escaped<T>(pub T);
 
 impl<T: Display> Display for Escaped<T> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for letter in self.0.to_string().chars() {
-            match letter {
+        for character in self.0.to_string().chars() {
+            match character {
                 '&' => formatter.write_str("&amp;")?,
                 '<' => formatter.write_str("&lt;")?,
                 '>' => formatter.write_str("&gt;")?,
                 '"' => formatter.write_str("&quot;")?,
                 '\'' => formatter.write_str("&#39;")?,
-                _ => formatter.write_char(letter)?,
+                _ => formatter.write_char(character)?,
             }
         }
         Ok(())
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_has_headers_for_rows_and_columns_and_escapes_all() {
+    fn table_has_row_and_column_headers_and_escapes_all_text() {
         let cell = Cell { text: "1.5".into(), note: Some("1–2 <b>".into()) };
         let table = Table {
             caption: "A & B".into(),

@@ -78,13 +78,13 @@ struct EscapedMarkdown<'a>(&'a str);
 
 impl Display for EscapedMarkdown<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for letter in self.0.chars() {
-            match letter {
+        for character in self.0.chars() {
+            match character {
                 '<' => out.write_str("&lt;")?,
                 '&' => out.write_str("&amp;")?,
                 '\n' | '\r' => out.write_char(' ')?,
-                '|' | '*' | '_' | '`' | '[' | ']' | '\\' => write!(out, "\\{letter}")?,
-                _ => out.write_char(letter)?,
+                '|' | '*' | '_' | '`' | '[' | ']' | '\\' => write!(out, "\\{character}")?,
+                _ => out.write_char(character)?,
             }
         }
         Ok(())

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_has_one_colour_and_each_run_its_timeline() {
+    fn colour_is_per_label_and_timeline_is_per_run() {
         let line = concat!(
             r#"{"scenario":"chat","label":"b","p99_ms":2.5,"latency_histogram":[[0.5,90],[2.5,10]],"#,
             r#""timeline":[[0,1],[1,7],[2,99]]}"#

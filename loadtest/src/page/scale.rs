@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_logarithmic_axis_has_whole_decades() {
+    fn logarithmic_axis_spans_whole_powers_of_ten() {
         let scale = Scale::logarithmic(0.2, 168.0, (0.0, 400.0));
         assert_eq!(scale.ticks(), [0.1, 1.0, 10.0, 100.0, 1000.0]);
         assert_eq!([scale.coordinate(0.1), scale.coordinate(10.0), scale.coordinate(1000.0)], [0.0, 200.0, 400.0]);

@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_differ_where_they_are_farther_apart_than_either_spread() {
+    fn medians_differ_only_if_their_gap_exceeds_both_ranges() {
         let spread = |values: &[f64]| Spread::of(values.iter().copied()).expect("values");
         assert_eq!(spread(&[1.0, 2.0, 3.0]).differs_from(&spread(&[4.5, 5.0, 4.8])), Some(true));
         assert_eq!(spread(&[1.0, 2.0, 3.0]).differs_from(&spread(&[3.5, 3.9, 3.7])), Some(false));
