@@ -44,7 +44,7 @@ pub struct Release(&'static str);
 
 impl Release {
     /// Creates the namespace.
-    pub async fn prepare(namespace: &'static str) -> Self {
+    pub async fn create_namespace(namespace: &'static str) -> Self {
         let release = Self(namespace);
         release.kubectl(&format!("create namespace {namespace}")).await;
         release.kubectl(&format!("label namespace {namespace} pod-security.kubernetes.io/enforce=restricted")).await;

@@ -60,8 +60,8 @@ pub fn system_program(name: &str) -> PathBuf {
 }
 
 /// A command that inherits none of the server's settings from the environment.
-fn command(program: &Path, arguments: &[&str], place: &ProcessOptions) -> Command {
-    let mut command = match &place.host {
+fn command(program: &Path, arguments: &[&str], options: &ProcessOptions) -> Command {
+    let mut command = match &options.host {
         Some(host) => Command::from(host.command(program.to_str().expect("a plain path"))),
         None => Command::new(program),
     };
@@ -70,7 +70,7 @@ fn command(program: &Path, arguments: &[&str], place: &ProcessOptions) -> Comman
     {
         command.env_remove(name);
     }
-    command.args(arguments).envs(place.environment.iter().cloned()).kill_on_drop(true);
+    command.args(arguments).envs(options.environment.iter().cloned()).kill_on_drop(true);
     command
 }
 
@@ -79,19 +79,19 @@ impl Process {
     ///
     /// # Panics
     /// The process cannot be started.
-    pub fn start(name: &str, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Self {
-        let program = place.program.clone().unwrap_or_else(binary);
-        Self::start_program(name, &program, arguments, log, place)
+    pub fn start(name: &str, arguments: &[&str], log: &Path, options: &ProcessOptions) -> Self {
+        let program = options.program.clone().unwrap_or_else(binary);
+        Self::start_program(name, &program, arguments, log, options)
     }
 
     /// As [`Process::start`], with another program.
     ///
     /// # Panics
     /// The process cannot be started.
-    pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Self {
+    pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, options: &ProcessOptions) -> Self {
         let file = File::options().create(true).append(true).open(log).expect("a log file");
         let stderr_file = file.try_clone().expect("a second handle");
-        let mut command = command(program, arguments, place);
+        let mut command = command(program, arguments, options);
         let child = command.stdin(Stdio::null()).stdout(file).stderr(stderr_file).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name} can't be started: {error}"));
         Self { name: name.to_owned(), child, log: log.to_owned() }
@@ -275,8 +275,8 @@ pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> Strin
 }
 
 /// Starts a Node.js script from `tests/node`.
-pub async fn start_node_script(script: &str, arguments: &[&str], log: &Path, place: &ProcessOptions) -> Process {
+pub async fn start_node_script(script: &str, arguments: &[&str], log: &Path, options: &ProcessOptions) -> Process {
     let directory = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/node/install"), &[]).await;
     let path = format!("{}/{script}", directory.trim());
-    Process::start_program(script, Path::new("node"), &[&[path.as_str()], arguments].concat(), log, place)
+    Process::start_program(script, Path::new("node"), &[&[path.as_str()], arguments].concat(), log, options)
 }

@@ -60,9 +60,9 @@ pub struct Node {
     /// The address of the health and metrics endpoints.
     pub http: SocketAddr,
     /// The address for connections from other nodes. Only session routers have one.
-    pub internal: Option<SocketAddr>,
+    pub internal_address: Option<SocketAddr>,
     /// The node's network host, environment and binary. A change takes effect at its next start.
-    pub place: ProcessOptions,
+    pub process_options: ProcessOptions,
     role: &'static str,
     directory: PathBuf,
 }
@@ -95,7 +95,7 @@ impl Cluster {
     /// # Panics
     /// The cluster does not become ready.
     pub async fn start_with_routers(routers: usize, options: &Options, database: &str) -> Self {
-        Self::start_with_placement(routers, options, database, |_| ProcessOptions::default()).await
+        Self::start_with_process_options(routers, options, database, |_| ProcessOptions::default()).await
     }
 
     /// Starts a cluster on `database`, with each node on its own host, named after the node.
@@ -103,8 +103,8 @@ impl Cluster {
     /// # Panics
     /// The cluster does not become ready.
     pub async fn start_on_network(network: &mut Network, options: &Options, database: &str) -> Self {
-        let place = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
-        Self::start_with_placement(ROUTERS, options, database, place).await
+        let process_options = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
+        Self::start_with_process_options(ROUTERS, options, database, process_options).await
     }
 
     /// Starts a cluster with `routers` routers on `database`. `process_options` gives each node's host, environment and binary, by node
@@ -112,11 +112,11 @@ impl Cluster {
     ///
     /// # Panics
     /// The cluster does not become ready.
-    pub async fn start_with_placement(
+    pub async fn start_with_process_options(
         routers: usize,
         options: &Options,
         database: &str,
-        mut place: impl FnMut(&str) -> ProcessOptions,
+        mut process_options: impl FnMut(&str) -> ProcessOptions,
     ) -> Self {
         let permit = if options.shares_cluster_permit { None } else { Some(acquire_cluster_permit().await) };
         let mut directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
@@ -126,26 +126,26 @@ impl Cluster {
         }
         let certificate = Certificate::generate(directory.path());
         let certificates = NodeCertificates::generate(directory.path()).await;
-        let places: Vec<_> = (0..routers).map(|number| place(&router_name(number))).collect();
+        let router_options: Vec<_> = (0..routers).map(|number| process_options(&router_name(number))).collect();
         let mut factory = NodeFactory {
             options: options.clone(),
             database: database.to_owned(),
             certificate: certificate.clone(),
             certificates: certificates.clone(),
-            join_addresses: places.iter().map(|place| internal_address(place.host.as_ref())).collect(),
+            join_addresses: router_options.iter().map(|process_options| internal_address(process_options.host.as_ref())).collect(),
             client_addresses: Vec::new(),
             directory: directory.path().to_owned(),
         };
         let mut routers = Vec::new();
-        for (number, place) in places.into_iter().enumerate() {
-            routers.push(factory.start_router(number, factory.join_addresses[number], place).await);
+        for (number, process_options) in router_options.into_iter().enumerate() {
+            routers.push(factory.start_router(number, factory.join_addresses[number], process_options).await);
         }
         let mut managers = Vec::new();
         for number in 0..MANAGERS_MAX {
-            let place = if number < MANAGERS { place(&manager_name(number)) } else { ProcessOptions::default() };
-            factory.client_addresses.push((free_address(place.host.as_ref()), free_address(place.host.as_ref())));
+            let process_options = if number < MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
+            factory.client_addresses.push((free_address(process_options.host.as_ref()), free_address(process_options.host.as_ref())));
             if number < MANAGERS {
-                managers.push(factory.start_manager(number, place).await);
+                managers.push(factory.start_manager(number, process_options).await);
             }
         }
         let (starttls, direct_tls) = factory.client_addresses[..MANAGERS].iter().copied().unzip();
@@ -194,7 +194,7 @@ impl Cluster {
     /// The files can't be written.
     pub fn move_router(&mut self, router: usize) {
         let new_address = free_address(None);
-        let old_address = self.routers[router].internal.replace(new_address).expect("routers listen for others");
+        let old_address = self.routers[router].internal_address.replace(new_address).expect("routers listen for others");
         for node in self.nodes() {
             let file = node.directory.join("vesta.toml");
             let text = std::fs::read_to_string(&file).expect("a configuration");
@@ -262,7 +262,7 @@ impl Cluster {
 impl Node {
     /// Restarts a stopped node with the same data. Use [`Node::wait_until_ready`] to wait for it.
     pub fn restart(&mut self) {
-        self.process = launch(&self.name, self.role, &self.directory, &self.place);
+        self.process = launch(&self.name, self.role, &self.directory, &self.process_options);
     }
 
     /// Waits until the node is ready.
@@ -342,35 +342,35 @@ struct NodeFactory {
 }
 
 impl NodeFactory {
-    async fn start_router(&self, number: usize, address: SocketAddr, place: ProcessOptions) -> Node {
+    async fn start_router(&self, number: usize, address: SocketAddr, process_options: ProcessOptions) -> Node {
         let (name, text) = (router_name(number), address.to_string());
         let mut cluster_settings = settings::table([("listen", text.clone().into()), ("address", text.into())]);
         cluster_settings.insert("shards".into(), SHARDS.into());
         let storage = settings::table([("url", self.database.clone().into())]);
         let extra = settings::table([("storage", storage.into())]);
-        let mut node = self.start_node("session-router", name, place, cluster_settings, extra).await;
-        node.internal = Some(address);
+        let mut node = self.start_node("session-router", name, process_options, cluster_settings, extra).await;
+        node.internal_address = Some(address);
         node
     }
 
-    async fn start_manager(&self, number: usize, place: ProcessOptions) -> Node {
+    async fn start_manager(&self, number: usize, process_options: ProcessOptions) -> Node {
         let (starttls, direct_tls) = self.client_addresses[number];
         let clients = settings::clients(starttls, direct_tls);
         let extra = settings::table([("clients", clients)]);
         let name = manager_name(number);
-        self.start_node("connection-manager", name, place, Table::new(), extra).await
+        self.start_node("connection-manager", name, process_options, Table::new(), extra).await
     }
 
     async fn start_node(
         &self,
         role: &'static str,
         name: String,
-        place: ProcessOptions,
+        process_options: ProcessOptions,
         mut cluster: Table,
         extra: Table,
     ) -> Node {
         self.certificates.issue(role, &name).await;
-        let http = free_address(place.host.as_ref());
+        let http = free_address(process_options.host.as_ref());
         let join = self.join_addresses.iter().map(|address| Value::String(address.to_string()));
         cluster.insert("join".into(), Value::Array(join.collect()));
         cluster.insert("authority".into(), settings::path(&self.certificates.ca_certificate()));
@@ -387,8 +387,8 @@ impl NodeFactory {
         if name == router_name(0) {
             self.options.restore_data(&directory.join("data"));
         }
-        let process = launch(&name, role, &directory, &place);
-        Node { name, process, http, internal: None, place, role, directory }
+        let process = launch(&name, role, &directory, &process_options);
+        Node { name, process, http, internal_address: None, process_options, role, directory }
     }
 }
 
@@ -405,8 +405,8 @@ fn manager_name(number: usize) -> String {
     format!("manager-{number}")
 }
 
-fn launch(name: &str, role: &str, directory: &Path, place: &ProcessOptions) -> Process {
+fn launch(name: &str, role: &str, directory: &Path, process_options: &ProcessOptions) -> Process {
     let (data, config) = (directory.join("data"), directory.join("vesta.toml"));
     let arguments = [role, "--data", data.to_str().expect("plain"), "--config", config.to_str().expect("plain")];
-    Process::start(name, &arguments, &directory.join("log"), place)
+    Process::start(name, &arguments, &directory.join("log"), process_options)
 }

@@ -14,8 +14,8 @@ use vesta_client::xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, Stan
 use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, stanza};
 
 use super::check::Archives;
-use super::history::{self, Account, History, Row};
-use super::line::Line;
+use super::history::{self, Account, History, ArchivedMessage};
+use super::test_message::TestMessage;
 use crate::deployment::{Access, DOMAIN};
 use crate::player::Player;
 use crate::{POLL_INTERVAL, WAIT_TIMEOUT, until, within};
@@ -96,18 +96,18 @@ struct EventRecord {
 #[derive(Default)]
 struct LatencyTracker {
     /// The send times of the messages in flight.
-    in_flight: Mutex<HashMap<Line, Instant>>,
-    samples: Mutex<Vec<(Line, Duration)>>,
+    in_flight: Mutex<HashMap<TestMessage, Instant>>,
+    samples: Mutex<Vec<(TestMessage, Duration)>>,
 }
 
 impl LatencyTracker {
-    fn record_send(&self, line: Line) {
-        self.in_flight.lock().expect("the mutex is not poisoned").insert(line, Instant::now());
+    fn record_send(&self, test_message: TestMessage) {
+        self.in_flight.lock().expect("the mutex is not poisoned").insert(test_message, Instant::now());
     }
 
-    fn record_arrival(&self, line: Line) {
-        if let Some(sent) = self.in_flight.lock().expect("the mutex is not poisoned").remove(&line) {
-            self.samples.lock().expect("the mutex is not poisoned").push((line, sent.elapsed()));
+    fn record_arrival(&self, test_message: TestMessage) {
+        if let Some(sent) = self.in_flight.lock().expect("the mutex is not poisoned").remove(&test_message) {
+            self.samples.lock().expect("the mutex is not poisoned").push((test_message, sent.elapsed()));
         }
     }
 }
@@ -251,8 +251,8 @@ impl Clients {
     /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Clients::take_latencies`].
     pub fn max_latency_per_pair(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
-        for (line, time) in self.latencies.samples.lock().expect("the mutex is not poisoned").iter() {
-            let slowest = slowest.entry(line.from / 2).or_default();
+        for (test_message, time) in self.latencies.samples.lock().expect("the mutex is not poisoned").iter() {
+            let slowest = slowest.entry(test_message.from / 2).or_default();
             *slowest = time.max(slowest).to_owned();
         }
         let mut slowest: Vec<_> = slowest.into_values().collect();
@@ -298,9 +298,9 @@ impl Clients {
         for member in &self.members {
             let before = member.record.received.load(Ordering::Relaxed);
             let own_jid = account(member.number);
-            let line = Line { from: member.number, to: member.number, sequence: 1 };
-            member.record.add(history::Event::Sent(line));
-            member.client.send(message(own_jid.into(), line, &self.run_id)).await.expect("there is a session");
+            let test_message = TestMessage { from: member.number, to: member.number, sequence: 1 };
+            member.record.add(history::Event::Sent(test_message));
+            member.client.send(message(own_jid.into(), test_message, &self.run_id)).await.expect("there is a session");
             until("a message to oneself to come back", async || {
                 (member.record.received.load(Ordering::Relaxed) > before).then_some(())
             })
@@ -327,13 +327,13 @@ impl Clients {
             let (mut expected, mut bounced) = (HashSet::new(), HashSet::new());
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
-                    history::Event::Acked(line) if line.to == number => drop(expected.insert(*line)),
-                    history::Event::Bounced(line) => drop(bounced.insert(*line)),
+                    history::Event::Acked(test_message) if test_message.to == number => drop(expected.insert(*test_message)),
+                    history::Event::Bounced(test_message) => drop(bounced.insert(*test_message)),
                     _ => {}
                 }
             }
             // Bounced messages are acknowledged too, but will not arrive.
-            expected.retain(|line| !bounced.contains(line));
+            expected.retain(|test_message| !bounced.contains(test_message));
             let events = self.receive_offline_messages(number, expected).await;
             history.0.insert(number, Account { events, ..Account::default() });
         }
@@ -363,11 +363,11 @@ impl Clients {
 
     /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
     /// reports any that are missing.
-    async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<Line>) -> Vec<history::Event> {
+    async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<TestMessage>) -> Vec<history::Event> {
         let (client, mut events) =
             within("an offline account to log in", Client::connect(self.config(number))).await.expect("the server accepts the client");
         client.set_available().await.expect("there is a session");
-        let last = Line { from: number, to: number, sequence: 1 };
+        let last = TestMessage { from: number, to: number, sequence: 1 };
         client.send(message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
         let mut seen = vec![history::Event::Sent(last)];
         expected.insert(last);
@@ -375,8 +375,8 @@ impl Clients {
             while !expected.is_empty() {
                 let Event::Message(message) = events.next().await.expect("the client keeps running") else { continue };
                 let event = received_event(&message, &self.run_id);
-                if let history::Event::Received(line) = &event {
-                    expected.remove(line);
+                if let history::Event::Received(test_message) = &event {
+                    expected.remove(test_message);
                 }
                 seen.push(event);
             }
@@ -390,13 +390,13 @@ impl Clients {
 }
 
 /// Reads the whole archive. For some accounts, also reads its ids in reverse order.
-async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<Row>, Option<Vec<String>>) {
+async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<ArchivedMessage>, Option<Vec<String>>) {
     let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
     let mut rows = Vec::new();
     let mut pager = client.archive().page_size(100).catch_up(None);
     while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
-        let line = Line::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
-        rows.push(Row { id: archived.id, line });
+        let test_message = TestMessage::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
+        rows.push(ArchivedMessage { id: archived.id, test_message });
     }
     let mut backwards = None;
     if number.is_multiple_of(REVERSE_READ_EVERY) {
@@ -440,16 +440,16 @@ impl Recipients {
     }
 }
 
-fn message(to: Jid, line: Line, run_id: &str) -> Envelope {
-    let mut message = stanza::message(MessageType::Chat, to, &line.text(run_id));
-    message.id = Some(line.id().into());
+fn message(to: Jid, test_message: TestMessage, run_id: &str) -> Envelope {
+    let mut message = stanza::message(MessageType::Chat, to, &test_message.text(run_id));
+    message.id = Some(test_message.id().into());
     message
 }
 
 fn received_event(message: &Envelope, run_id: &str) -> history::Event {
     let text = stanza::body(message).unwrap_or_default();
-    match Line::from_text(run_id, &text) {
-        Ok(line) => history::Event::Received(line),
+    match TestMessage::from_text(run_id, &text) {
+        Ok(test_message) => history::Event::Received(test_message),
         Err(text) => history::Event::Altered(text),
     }
 }
@@ -470,15 +470,15 @@ async fn send_messages(
         let (to, address) = recipients.recipient(message_number);
         let sequence = sequences.entry(to).or_insert(0);
         *sequence += 1;
-        let line = Line { from: recipients.sender, to, sequence: *sequence };
-        record.add(history::Event::Sent(line));
+        let test_message = TestMessage { from: recipients.sender, to, sequence: *sequence };
+        record.add(history::Event::Sent(test_message));
         loop {
             tokio::select! {
                 _ = ticks.tick() => {}
                 () = stop.cancelled() => return,
             }
-            latencies.record_send(line);
-            match client.send(message(address.clone(), line, &run_id)).await {
+            latencies.record_send(test_message);
+            match client.send(message(address.clone(), test_message, &run_id)).await {
                 Ok(()) => break,
                 // The client is establishing a new session.
                 Err(Error::NotConnected) => {}
@@ -501,18 +501,18 @@ async fn record_events(
     while let Some(event) = events.next().await {
         match event {
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
-                if let Some(line) = message.id.as_deref().and_then(Line::from_id) {
+                if let Some(test_message) = message.id.as_deref().and_then(TestMessage::from_id) {
                     if record.bounced.fetch_add(1, Ordering::Relaxed) == 0 {
                         let condition = stanza::error(&message).map(|error| error.condition);
-                        println!("{} is its sender's first bounced message: {condition:?}", line.id());
+                        println!("{} is its sender's first bounced message: {condition:?}", test_message.id());
                     }
-                    record.add(history::Event::Bounced(line));
+                    record.add(history::Event::Bounced(test_message));
                 }
             }
             Event::Message(message) => {
                 let received = received_event(&message, &run_id);
-                if let history::Event::Received(line) = received {
-                    latencies.record_arrival(line);
+                if let history::Event::Received(test_message) = received {
+                    latencies.record_arrival(test_message);
                 }
                 record.add(received);
                 record.received.fetch_add(1, Ordering::Relaxed);
@@ -526,8 +526,8 @@ async fn record_events(
                 _ => {}
             },
             Event::Acknowledged(stanza) => {
-                if let Some(line) = stanza.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Acked(line));
+                if let Some(test_message) = stanza.id.as_deref().and_then(TestMessage::from_id) {
+                    record.add(history::Event::Acked(test_message));
                     record.acked.fetch_add(1, Ordering::Relaxed);
                 }
             }
@@ -542,8 +542,8 @@ async fn record_events(
             Event::NewSession { resent, .. } => {
                 record.add(history::Event::NewSession);
                 record.new_sessions.fetch_add(1, Ordering::Relaxed);
-                let lines = resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(Line::from_id));
-                lines.for_each(|line| record.add(history::Event::Resent(line)));
+                let test_messages = resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(TestMessage::from_id));
+                test_messages.for_each(|test_message| record.add(history::Event::Resent(test_message)));
                 // If this session is already lost too, the next one triggers this event again.
                 let _ = client.set_available().await;
             }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::line::Line;
+use super::test_message::TestMessage;
 
 /// All accounts, by number.
 #[derive(Clone, Debug, Default)]
@@ -16,18 +16,18 @@ impl History {
         room: u32,
         sender_events: impl IntoIterator<Item = Event>,
         occupant_events: Vec<Event>,
-        archive: &[Row],
+        archive: &[ArchivedMessage],
     ) -> Self {
         let mut accounts = BTreeMap::<u32, Account>::new();
         for event in sender_events {
             let sender = match event {
-                Event::Sent(line) | Event::Acked(line) | Event::Bounced(line) if line.to == room => line.from,
+                Event::Sent(test_message) | Event::Acked(test_message) | Event::Bounced(test_message) if test_message.to == room => test_message.from,
                 _ => continue,
             };
             accounts.entry(sender).or_default().events.push(event);
         }
         for (sender, account) in &mut accounts {
-            let is_own = |row: &&Row| row.line.as_ref().is_ok_and(|line| line.from == *sender);
+            let is_own = |row: &&ArchivedMessage| row.test_message.as_ref().is_ok_and(|test_message| test_message.from == *sender);
             account.archive = archive.iter().filter(is_own).cloned().collect();
         }
         accounts.insert(room, Account { events: occupant_events, archive: archive.to_vec(), reverse_ids: None });
@@ -41,33 +41,33 @@ pub struct Account {
     /// The client's events, in order.
     pub events: Vec<Event>,
     /// The account's archive, oldest message first.
-    pub archive: Vec<Row>,
+    pub archive: Vec<ArchivedMessage>,
     /// The archive's ids, newest first, read with another page size. `None` if the archive was not read in reverse.
     pub reverse_ids: Option<Vec<String>>,
 }
 
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
+pub struct ArchivedMessage {
     /// The message's archive id.
     pub id: String,
     /// The parsed test message, or the raw text if parsing failed.
-    pub line: Result<Line, String>,
+    pub test_message: Result<TestMessage, String>,
 }
 
 /// An event that a client has recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// The client was about to send this message. Whether it was sent is unknown.
-    Sent(Line),
+    Sent(TestMessage),
     /// The server acknowledged this message and is responsible for it.
-    Acked(Line),
+    Acked(TestMessage),
     /// This message bounced with an error and will not be delivered.
-    Bounced(Line),
+    Bounced(TestMessage),
     /// This message may have been lost with its session, and is sent again in the next one.
-    Resent(Line),
+    Resent(TestMessage),
     /// The client received this message.
-    Received(Line),
+    Received(TestMessage),
     /// The client received a message whose text is not an unaltered test message.
     Altered(String),
     /// The client received another account's unavailable presence.

@@ -18,7 +18,7 @@
 pub mod check;
 pub mod clients;
 pub mod history;
-pub mod line;
+pub mod test_message;
 pub mod nemesis;
 pub mod partition;
 pub mod relay;

@@ -115,7 +115,7 @@ impl ElectionMonitor {
     ///
     /// # Panics
     /// A group has had too many elections.
-    pub async fn assert_no_storm(self, cluster: &Cluster) {
+    pub async fn assert_no_election_storm(self, cluster: &Cluster) {
         /// This many new terms of one group per minute are an election storm (fault F7).
         const STORM_TERMS_PER_MINUTE: u64 = 6;
         let (before, now, time) = (self.initial_terms, cluster.status().await.terms, self.started_at.elapsed());
@@ -172,7 +172,7 @@ impl Testbed {
             }
             Fault::CutLinks => {
                 let router = self.busiest_router().await;
-                let address = self.cluster.routers[router].internal.expect("a router listens for other nodes");
+                let address = self.cluster.routers[router].internal_address.expect("a router listens for other nodes");
                 cut_connections_to(address).await;
             }
             Fault::SlowDatabase => self.slow_database().await,

@@ -72,9 +72,9 @@ impl Testbed {
     pub async fn inject_partition(&mut self, network: &Network, partition: Partition) {
         let elections = ElectionMonitor::start(&self.cluster).await;
         let router = self.busiest_router().await;
-        let router_host = host(&self.cluster.routers[router].place.host);
+        let router_host = host(&self.cluster.routers[router].process_options.host);
         let others: Vec<_> =
-            self.cluster.routers.iter().map(|it| host(&it.place.host)).filter(|it| *it != router_host).collect();
+            self.cluster.routers.iter().map(|it| host(&it.process_options.host)).filter(|it| *it != router_host).collect();
         let started_at = Instant::now();
         match partition {
             Partition::Minority => self.isolate_minority(network, router).await,
@@ -84,7 +84,7 @@ impl Testbed {
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Link => {
-                let manager = host(&self.cluster.managers[self.busiest_manager()].place.host);
+                let manager = host(&self.cluster.managers[self.busiest_manager()].process_options.host);
                 // Both nodes are healthy. The clients that the manager can't serve move to another manager.
                 self.expect_disconnection(async |_| network.cut(&manager, &router_host)).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
@@ -98,7 +98,7 @@ impl Testbed {
                 network.cut(&router_host, &others[0]);
                 self.wait_for_partial_progress().await;
             }
-            Partition::Ring => self.arrange_ring(network).await,
+            Partition::Ring => self.partition_into_ring(network).await,
             Partition::Database => {
                 network.cut(&router_host, self.database.host.as_ref().expect("the process has its own network host"));
                 self.wait_until_not_ready(&self.cluster.routers[router]).await;
@@ -128,13 +128,13 @@ impl Testbed {
         self.cluster.wait_until_ready().await;
         self.cluster.wait_until_settled().await;
         self.wait_for_limit_sharing(true).await;
-        elections.assert_no_storm(&self.cluster).await;
+        elections.assert_no_election_storm(&self.cluster).await;
     }
 
     async fn isolate_minority(&mut self, network: &Network, router: usize) {
         let manager = self.busiest_manager();
-        let router_host = host(&self.cluster.routers[router].place.host);
-        network.isolate(&[&host(&self.cluster.managers[manager].place.host), &router_host]);
+        let router_host = host(&self.cluster.routers[router].process_options.host);
+        network.isolate(&[&host(&self.cluster.managers[manager].process_options.host), &router_host]);
         self.wait_for_leader_failover(router).await;
         // Redirect the clients, as a load balancer does after checking each manager's readiness.
         self.wait_until_not_ready(&self.cluster.managers[manager]).await;
@@ -147,8 +147,8 @@ impl Testbed {
         self.allowed_new_sessions = self.clients.new_sessions();
     }
 
-    async fn arrange_ring(&self, network: &Network) {
-        let ring: Vec<_> = self.cluster.routers.iter().map(|it| host(&it.place.host)).collect();
+    async fn partition_into_ring(&self, network: &Network) {
+        let ring: Vec<_> = self.cluster.routers.iter().map(|it| host(&it.process_options.host)).collect();
         for (number, one) in ring.iter().enumerate() {
             network.cut(one, &ring[(number + 2) % ring.len()]);
         }

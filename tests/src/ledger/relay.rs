@@ -16,7 +16,7 @@ pub struct Relay {
     /// The target address. Each change closes the existing connections.
     target: watch::Sender<SocketAddr>,
     connections: Arc<AtomicUsize>,
-    _listening: JoinSet<()>,
+    _listener_task: JoinSet<()>,
 }
 
 impl Relay {
@@ -31,7 +31,7 @@ impl Relay {
         let connections = Arc::new(AtomicUsize::new(0));
         let mut listening = JoinSet::new();
         listening.spawn(listen(listener, target_receiver, connections.clone()));
-        Self { address, target: target_sender, connections, _listening: listening }
+        Self { address, target: target_sender, connections, _listener_task: listening }
     }
 
     /// Cuts all connections.

@@ -18,8 +18,8 @@ use vesta_client::{Client, Config, Error, Event, Events, LoginCache, Management,
 
 use super::check::{Rule, Violation, check};
 use super::clients::failover_config;
-use super::history::{self, History, Row};
-use super::line::Line;
+use super::history::{self, History, ArchivedMessage};
+use super::test_message::TestMessage;
 use crate::deployment::{Access, DOMAIN};
 use crate::{WAIT_TIMEOUT, until, within};
 
@@ -45,7 +45,7 @@ struct Occupant {
     room: Room,
     client: Client,
     record: Arc<EventRecord>,
-    _reading: JoinSet<()>,
+    _reader_task: JoinSet<()>,
 }
 
 /// The events that an occupant has recorded so far.
@@ -56,7 +56,7 @@ struct EventRecord {
     membership_changes: Mutex<Vec<String>>,
     /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
     /// record.
-    is_settled: AtomicBool,
+    all_joined: AtomicBool,
     acked: AtomicUsize,
     submitted: AtomicUsize,
     /// The sequence number of the last probe message received.
@@ -68,10 +68,10 @@ impl EventRecord {
         self.events.lock().expect("the mutex is not poisoned").push(event);
     }
 
-    fn record_received(&self, line: Line) {
-        self.add(history::Event::Received(line));
-        if line.from == PROBE_SENDER {
-            self.last_probe.send_replace(line.sequence);
+    fn record_received(&self, test_message: TestMessage) {
+        self.add(history::Event::Received(test_message));
+        if test_message.from == PROBE_SENDER {
+            self.last_probe.send_replace(test_message.sequence);
         }
     }
 }
@@ -88,8 +88,8 @@ impl Rooms {
     pub async fn populate(rooms: usize, occupants: usize, run_id: &str, access: &Access) -> Self {
         let (run_id, started_at): (Arc<str>, _) = (run_id.into(), Instant::now());
         // The accounts are copies of one account and share its salt, so their keys are derived once.
-        let known = &LoginCache::default();
-        let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, known));
+        let login_cache = &LoginCache::default();
+        let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, login_cache));
         let rooms = stream::iter(filling).buffered(CONCURRENCY).collect().await;
         let mut all =
             Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
@@ -98,13 +98,13 @@ impl Rooms {
         for occupant in all.rooms.iter().flatten() {
             occupant.record.membership_changes.lock().expect("the mutex is not poisoned").clear();
         }
-        all.set_settled(true);
+        all.set_all_joined(true);
         println!("all occupants joined in {} ms", started_at.elapsed().as_millis());
         all
     }
 
-    fn set_settled(&self, is_settled: bool) {
-        self.rooms.iter().flatten().for_each(|it| it.record.is_settled.store(is_settled, Ordering::Relaxed));
+    fn set_all_joined(&self, all_joined: bool) {
+        self.rooms.iter().flatten().for_each(|it| it.record.all_joined.store(all_joined, Ordering::Relaxed));
     }
 
     /// Makes every occupant send one message per `message_interval`, until [`Rooms::stop_and_check`]. Start times are spread over the
@@ -114,14 +114,14 @@ impl Rooms {
         let all: usize = self.rooms.iter().map(Vec::len).sum();
         for (number, members) in self.rooms.iter().enumerate() {
             for (position, Occupant { number: from, room, client, record, .. }) in members.iter().enumerate() {
-                let line = Line { from: *from, to: room_number(number), sequence: 1 };
+                let test_message = TestMessage { from: *from, to: room_number(number), sequence: 1 };
                 let offset = message_interval.mul_f64((position * rooms + number) as f64 / all as f64);
                 let first = started_at + Duration::from_secs(offset.as_secs());
                 let (client, room, record) = (client.clone(), room.clone(), record.clone());
                 let send_tasks = send_messages(
                     client,
                     room,
-                    line,
+                    test_message,
                     self.run_id.clone(),
                     record,
                     (first, message_interval),
@@ -141,10 +141,10 @@ impl Rooms {
         self.probes_sent += 1;
         let (started_at, run_id, sequence) = (Instant::now(), &self.run_id, self.probes_sent);
         let probe_room = async |(room, members): (usize, &Vec<Occupant>)| {
-            let line = Line { from: PROBE_SENDER, to: room_number(room), sequence };
+            let test_message = TestMessage { from: PROBE_SENDER, to: room_number(room), sequence };
             let Some(sender) = members.first() else { return };
-            sender.record.add(history::Event::Sent(line));
-            send_groupchat(&sender.client, &sender.room, line, run_id).await.expect("there is a session");
+            sender.record.add(history::Event::Sent(test_message));
+            send_groupchat(&sender.client, &sender.room, test_message, run_id).await.expect("there is a session");
             let all_received = async {
                 for occupant in members {
                     let mut last_probe = occupant.record.last_probe.subscribe();
@@ -153,8 +153,8 @@ impl Rooms {
             };
             if timeout(WAIT_TIMEOUT, all_received).await.is_err() {
                 panic!(
-                    "room {room}: timed out waiting for all occupants to receive {line:?}: {}",
-                    describe_missed_probe(members, line)
+                    "room {room}: timed out waiting for all occupants to receive {test_message:?}: {}",
+                    describe_missed_probe(members, test_message)
                 );
             }
         };
@@ -182,12 +182,12 @@ impl Rooms {
         let mut violations = Vec::new();
         for (room, members) in self.rooms.iter().enumerate() {
             let archive = read_archive(&members[0].room, &self.run_id).await;
-            let lines: Vec<_> = archive.iter().filter_map(|row| row.line.clone().ok()).collect();
+            let archived_messages: Vec<_> = archive.iter().filter_map(|row| row.test_message.clone().ok()).collect();
             // One check covers all occupants that received exactly the archived messages.
-            violations.extend(check(&history(room_number(room), members, &lines, &archive)));
+            violations.extend(check(&history(room_number(room), members, &archived_messages, &archive)));
             for listener in members {
-                let received = received_lines(&listener.record);
-                if received != lines {
+                let received = received_messages(&listener.record);
+                if received != archived_messages {
                     let description =
                         format!("{} received other messages or another order than the archive of room {room}", listener.number);
                     violations.push(Violation { rule: Rule::InOrder, description });
@@ -203,7 +203,7 @@ impl Rooms {
                 );
             }
         }
-        self.set_settled(false);
+        self.set_all_joined(false);
         let all = stream::iter(self.rooms.iter().flatten());
         all.for_each_concurrent(CONCURRENCY, |it| within("an occupant to leave", it.client.close())).await;
         self.send_tasks.shutdown().await;
@@ -212,14 +212,14 @@ impl Rooms {
 }
 
 /// Describes for a failure message whether the probe was acknowledged, and which occupants did not receive it.
-fn describe_missed_probe(members: &[Occupant], probe: Line) -> String {
+fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
     let has_event = |occupant: &Occupant, predicate: &dyn Fn(&history::Event) -> bool| {
         occupant.record.events.lock().expect("the mutex is not poisoned").iter().any(predicate)
     };
-    let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(line) if *line == probe));
+    let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
     let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
         let (received, seen) =
-            (received_lines(&it.record), it.record.membership_changes.lock().expect("the mutex is not poisoned").clone());
+            (received_messages(&it.record), it.record.membership_changes.lock().expect("the mutex is not poisoned").clone());
         format!(
             "\n  {} received {} messages, the last being {:?}, and saw {seen:?}",
             it.number,
@@ -236,13 +236,13 @@ async fn populate_room(
     occupants: usize,
     run_id: Arc<str>,
     access: &Access,
-    known: &LoginCache,
+    login_cache: &LoginCache,
 ) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
     let mut members = Vec::with_capacity(occupants);
     for position in 0..occupants {
         let occupant =
-            log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, known).await;
+            log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, login_cache).await;
         if position == 0 {
             within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("the room is unlocked");
         }
@@ -256,14 +256,14 @@ async fn log_in_and_join(
     number: u32,
     run_id: Arc<str>,
     access: &Access,
-    known: &LoginCache,
+    login_cache: &LoginCache,
 ) -> Occupant {
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(Management { resend: true, ..Management::default() });
     let config = failover_config(access, &format!("{account}/ledger"), number as usize);
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
-    let config = Config { management, timeouts, known: known.clone(), ..config };
+    let config = Config { management, timeouts, known: login_cache.clone(), ..config };
     let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
     let record = Arc::new(EventRecord::default());
     let reading = JoinSet::from_iter([record_events(events, run_id, record.clone())]);
@@ -271,39 +271,39 @@ async fn log_in_and_join(
     let nick = format!("occupant-{number}");
     let joining = client.join(address, &nick, Join::default());
     let room = within("an occupant to join", joining).await.expect("the server accepts the client");
-    Occupant { number, room, client, record, _reading: reading }
+    Occupant { number, room, client, record, _reader_task: reading }
 }
 
 /// The messages that an occupant has received, in order.
-fn received_lines(record: &EventRecord) -> Vec<Line> {
+fn received_messages(record: &EventRecord) -> Vec<TestMessage> {
     let events = record.events.lock().expect("the mutex is not poisoned");
-    let line = |event: &history::Event| match event {
-        history::Event::Received(line) => Some(*line),
+    let test_message = |event: &history::Event| match event {
+        history::Event::Received(test_message) => Some(*test_message),
         _ => None,
     };
-    events.iter().filter_map(line).collect()
+    events.iter().filter_map(test_message).collect()
 }
 
 /// A room's history from one occupant's view.
-fn history(room: u32, members: &[Occupant], received: &[Line], archive: &[Row]) -> History {
+fn history(room: u32, members: &[Occupant], received: &[TestMessage], archive: &[ArchivedMessage]) -> History {
     let events = |occupant: &Occupant| occupant.record.events.lock().expect("the mutex is not poisoned").clone();
     let seen = received.iter().copied().map(history::Event::Received).collect();
     History::for_room(room, members.iter().flat_map(events), seen, archive)
 }
 
-async fn read_archive(room: &Room, run_id: &str) -> Vec<Row> {
+async fn read_archive(room: &Room, run_id: &str) -> Vec<ArchivedMessage> {
     let mut pager = room.archive().page_size(100).catch_up(None);
     let mut rows = Vec::new();
     while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
-        let line = Line::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
-        rows.push(Row { id: archived.id, line });
+        let test_message = TestMessage::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
+        rows.push(ArchivedMessage { id: archived.id, test_message });
     }
     rows
 }
 
-async fn send_groupchat(client: &Client, room: &Room, line: Line, run_id: &str) -> Result<(), Error> {
-    let mut message = stanza::message(MessageType::Groupchat, room.jid().clone(), &line.text(run_id));
-    message.id = Some(line.id().into());
+async fn send_groupchat(client: &Client, room: &Room, test_message: TestMessage, run_id: &str) -> Result<(), Error> {
+    let mut message = stanza::message(MessageType::Groupchat, room.jid().clone(), &test_message.text(run_id));
+    message.id = Some(test_message.id().into());
     client.send(message).await
 }
 
@@ -311,7 +311,7 @@ async fn send_groupchat(client: &Client, room: &Room, line: Line, run_id: &str) 
 async fn send_messages(
     client: Client,
     room: Room,
-    mut line: Line,
+    mut test_message: TestMessage,
     run_id: Arc<str>,
     record: Arc<EventRecord>,
     (first, message_interval): (Instant, Duration),
@@ -324,12 +324,12 @@ async fn send_messages(
             _ = ticks.tick() => {}
             () = stop.cancelled() => return,
         }
-        record.add(history::Event::Sent(line));
-        send_groupchat(&client, &room, line, &run_id)
+        record.add(history::Event::Sent(test_message));
+        send_groupchat(&client, &room, test_message, &run_id)
             .await
-            .unwrap_or_else(|error| panic!("{} can't send: {error}", line.from));
+            .unwrap_or_else(|error| panic!("{} can't send: {error}", test_message.from));
         record.submitted.fetch_add(1, Ordering::Relaxed);
-        line.sequence += 1;
+        test_message.sequence += 1;
     }
 }
 
@@ -339,24 +339,24 @@ async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRe
         match event {
             Event::Room { event: RoomEvent::Message { message, .. }, .. } => {
                 let text = stanza::body(&message).unwrap_or_default();
-                match Line::from_text(&run_id, &text) {
-                    Ok(line) => record.record_received(line),
+                match TestMessage::from_text(&run_id, &text) {
+                    Ok(test_message) => record.record_received(test_message),
                     Err(text) => record.add(history::Event::Altered(text)),
                 }
             }
             Event::Room { event: RoomEvent::Subject { .. }, .. } => {}
-            Event::Room { event, .. } if record.is_settled.load(Ordering::Relaxed) => {
+            Event::Room { event, .. } if record.all_joined.load(Ordering::Relaxed) => {
                 record.membership_changes.lock().expect("the mutex is not poisoned").push(format!("{event:?}"));
             }
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 println!("refused: {:?}", stanza::error(&message));
-                if let Some(line) = message.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Bounced(line));
+                if let Some(test_message) = message.id.as_deref().and_then(TestMessage::from_id) {
+                    record.add(history::Event::Bounced(test_message));
                 }
             }
             Event::Acknowledged(stanza) => {
-                if let Some(line) = stanza.id.as_deref().and_then(Line::from_id) {
-                    record.add(history::Event::Acked(line));
+                if let Some(test_message) = stanza.id.as_deref().and_then(TestMessage::from_id) {
+                    record.add(history::Event::Acked(test_message));
                     record.acked.fetch_add(1, Ordering::Relaxed);
                 }
             }

@@ -20,7 +20,7 @@ pub struct Visitors {
 #[derive(Debug, Default)]
 pub struct VisitStats {
     /// The number of logins whose roster request was answered.
-    pub answered: usize,
+    pub succeeded: usize,
     /// The number of times that a draining connection manager made a visitor move to another.
     pub redirected: usize,
     /// The duration of the slowest visit, including all its attempts.
@@ -42,7 +42,7 @@ impl Visitors {
             tasks.spawn(async move {
                 let mut visits = VisitStats::default();
                 while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-                    let manager = number + visits.answered;
+                    let manager = number + visits.succeeded;
                     visits.record_visit(&configs, manager).await;
                 }
                 visits
@@ -60,7 +60,7 @@ impl Visitors {
         let mut sum = VisitStats::default();
         while let Some(visits) = self.tasks.join_next().await {
             let visits = visits.expect("the visitor did not panic");
-            sum.answered += visits.answered;
+            sum.succeeded += visits.succeeded;
             sum.redirected += visits.redirected;
             sum.slowest = sum.slowest.max(visits.slowest);
             sum.errors.extend(visits.errors);
@@ -83,7 +83,7 @@ impl VisitStats {
         for attempt in 0..configs.len() {
             match visit(configs[(first + attempt) % configs.len()].clone()).await {
                 Ok(()) => {
-                    self.answered += 1;
+                    self.succeeded += 1;
                     self.slowest = self.slowest.max(started_at.elapsed());
                     return;
                 }

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn at_least_match_allows_extra_attributes_and_children() {
+    fn partial_match_allows_extra_attributes_and_children() {
         assert!(compare("<a x='1'><c/></a>", "<a x='1' y='2'>text<b/><c/></a>", true));
         assert!(!compare("<a><d/></a>", "<a><b/><c/></a>", true));
     }

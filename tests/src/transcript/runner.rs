@@ -123,15 +123,15 @@ impl Runner {
     }
 
     async fn receive_nothing(&mut self, actor: usize) {
-        let unwanted = |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
-        self.drain_pending(actor, unwanted).await;
+        let on_unexpected = |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
+        self.drain_pending(actor, on_unexpected).await;
     }
 
     /// Reads everything that has been sent to an actor so far, and passes each such item to `on_unexpected`.
     ///
     /// Every online actor sends a marker, and every account, including the actor's own, is sent a request. Order between two addresses is
     /// guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
-    async fn drain_pending(&mut self, actor: usize, unwanted: impl Fn(&str, &Incoming)) {
+    async fn drain_pending(&mut self, actor: usize, on_unexpected: impl Fn(&str, &Incoming)) {
         self.marker_count += 1;
         let address = self.players[actor].address().to_owned();
         let mut wanted = Vec::new();
@@ -159,7 +159,7 @@ impl Runner {
             };
             match found {
                 Some(index) => drop(wanted.remove(index)),
-                None => unwanted(&player.name, &incoming),
+                None => on_unexpected(&player.name, &incoming),
             }
         }
     }

@@ -77,14 +77,14 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     run(async {
         let (database_disk, raft_disk) = (SyncFaults::new().await, SyncFaults::new().await);
         let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
-        let place = |name: &str| {
+        let process_options = |name: &str| {
             let is_slow = name == format!("router-{FAULTY_ROUTER}");
             ProcessOptions {
                 environment: if is_slow { raft_disk.environment() } else { Vec::new() },
                 ..ProcessOptions::default()
             }
         };
-        let mut cluster = Cluster::start_with_placement(3, &Options::default(), &url, place).await;
+        let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, process_options).await;
         add_test_accounts(&cluster).await;
         let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
         let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
@@ -184,7 +184,7 @@ fn f15_router_exits_immediately_when_fsync_fails() {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
         let syncs = SyncFaults::new().await;
         let router = &mut cluster.routers[FAULTY_ROUTER];
-        router.place.environment = syncs.environment();
+        router.process_options.environment = syncs.environment();
         router.process.terminate().await;
         router.restart();
         cluster.wait_until_ready().await;

@@ -121,7 +121,7 @@ pub async fn partition_minority(times: usize) {
     for pinger in &accounts {
         cluster.access.add_user(pinger).await;
     }
-    let mut silent_after = Vec::new();
+    let mut last_answer_delays = Vec::new();
     for _ in 0..times {
         cluster.wait_until_settled().await;
         let (answers, mut ping_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
@@ -133,7 +133,7 @@ pub async fn partition_minority(times: usize) {
         until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
 
         let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
-            .map(|node| node.place.host.clone().expect("the node has its own network host"));
+            .map(|node| node.process_options.host.clone().expect("the node has its own network host"));
         network.isolate(&hosts.each_ref());
         let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
         until("the majority to lead every shard", async || {
@@ -144,7 +144,7 @@ pub async fn partition_minority(times: usize) {
         })
         .await;
         println!("the majority led after {:?}", partitioned_at.elapsed());
-        silent_after.push(last_answer_at - partitioned_at);
+        last_answer_delays.push(last_answer_at - partitioned_at);
         let before = answered();
         for _ in 0..20 {
             send_until_delivered(&mut romeo, &mut juliet).await;
@@ -157,7 +157,7 @@ pub async fn partition_minority(times: usize) {
         send_until_delivered(&mut tybalt, &mut romeo).await;
         send_until_delivered(&mut romeo, &mut tybalt).await;
     }
-    report_durations("a minority's last answer came after", silent_after, Duration::from_secs(5));
+    report_durations("a minority's last answer came after", last_answer_delays, Duration::from_secs(5));
 }
 
 #[test]

@@ -15,9 +15,9 @@ use vesta_tests::{http, run};
 
 #[test]
 #[ignore = "needs a cluster: tests/run --full kubernetes"]
-fn trial_needs_only_a_domain_and_keeps_its_accounts() {
+fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
     run(async {
-        let release = Release::prepare("trial").await;
+        let release = Release::create_namespace("trial").await;
         // With service links, the Service named `vesta` sets VESTA_PORT.
         release.install("overrides.StatefulSet/vesta-trial.merge.spec.template.spec.enableServiceLinks=true").await;
         assert!(release.helm("test vesta --logs").await.contains("The smoke test passed"));
@@ -61,7 +61,7 @@ impl StepReporter<'_> {
 }
 
 /// A certificate's expiry in each pod of a component.
-async fn expiries(release: &Release, component: &str, labels: &str) -> Vec<Option<i64>> {
+async fn certificate_expiries(release: &Release, component: &str, labels: &str) -> Vec<Option<i64>> {
     let mut found = Vec::new();
     for pod in release.pods(component).await {
         let ip = pod["status"]["podIP"].as_str().and_then(|ip| ip.parse().ok()).expect("a pod address");
@@ -79,9 +79,9 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
     let all = async || {
         let node = "kind=\"node\"";
         [
-            expiries(release, "router", node).await,
-            expiries(release, "manager", node).await,
-            expiries(release, "manager", &host).await,
+            certificate_expiries(release, "router", node).await,
+            certificate_expiries(release, "manager", node).await,
+            certificate_expiries(release, "manager", &host).await,
         ]
         .concat()
     };
@@ -105,7 +105,7 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
 #[ignore = "needs a cluster: tests/run --full kubernetes"]
 fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     run(async {
-        let (release, directory) = (Release::prepare("cluster").await, tempfile::tempdir().unwrap());
+        let (release, directory) = (Release::create_namespace("cluster").await, tempfile::tempdir().unwrap());
         let certificate = Certificate::generate(directory.path());
         release.set_certificate(&certificate.certificate, &certificate.key).await;
         release.kubectl(&format!("create secret generic database --from-literal uri={}", start_postgres().await)).await;

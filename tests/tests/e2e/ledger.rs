@@ -102,7 +102,7 @@ fn plan_faults<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
 }
 
 /// Sets up clients that connect to the cluster through relays. Each client sends a message every `send_interval`.
-pub async fn build_scene(
+pub async fn start_testbed(
     cluster: Cluster,
     database: postgres::Server,
     url: String,
@@ -117,40 +117,40 @@ pub async fn build_scene(
 
 /// Runs client traffic while injecting the faults one at a time, then checks the ledger's rules.
 pub async fn run_with_faults<F: Copy + Debug>(
-    scene: Testbed,
+    testbed: Testbed,
     faults: &[F],
     inject: impl AsyncFnMut(&mut Testbed, F),
 ) -> Summary {
     // Boxed because the future is too large for the stack.
-    let history = Box::pin(record_history(scene, Archives::Enabled, faults, inject)).await;
+    let history = Box::pin(record_history(testbed, Archives::Enabled, faults, inject)).await;
     assert_no_violations(&history);
     summary(&history)
 }
 
 /// Runs client traffic while injecting the faults one at a time, and returns the clients' history.
 async fn record_history<F: Copy + Debug>(
-    mut scene: Testbed,
+    mut testbed: Testbed,
     archives: Archives,
     faults: &[F],
     mut inject: impl AsyncFnMut(&mut Testbed, F),
 ) -> History {
     let mut timer = PhaseTimer(Instant::now());
-    scene.clients.start_sending();
-    scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-    let traffic = ThroughputMeter::start(&scene.clients);
+    testbed.clients.start_sending();
+    testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+    let traffic = ThroughputMeter::start(&testbed.clients);
     for fault in faults {
-        scene.clients.take_latencies();
-        inject(&mut scene, *fault).await;
-        scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        println!("the slowest messages of the pairs took {:?}", scene.clients.max_latency_per_pair());
-        let ended = scene.clients.new_sessions() - scene.allowed_new_sessions;
+        testbed.clients.take_latencies();
+        inject(&mut testbed, *fault).await;
+        testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+        println!("the slowest messages of the pairs took {:?}", testbed.clients.max_latency_per_pair());
+        let ended = testbed.clients.new_sessions() - testbed.allowed_new_sessions;
         assert!(ended == 0, "after {fault:?} {ended} sessions were lost");
         timer.print_phase(&format!("recovered from {fault:?}"));
     }
-    traffic.finish(&scene.clients);
-    scene.clients.stop_and_drain().await;
+    traffic.finish(&testbed.clients);
+    testbed.clients.stop_and_drain().await;
     timer.print_phase("all messages are drained");
-    let history = scene.clients.into_history(archives).await;
+    let history = testbed.clients.into_history(archives).await;
     timer.print_phase("all archives are read");
     println!("{} faults were injected, and each took effect", faults.len());
     history
@@ -166,7 +166,7 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
         let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
         let cluster = Cluster::start_on_database(&large_quota, &url).await;
         let stats =
-            run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+            run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
                 .await;
         let has_all_faults = Fault::ALL.iter().all(|fault| faults.contains(fault));
         assert!(
@@ -178,13 +178,13 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
 
 /// A short version of the test above, for the default test run.
 #[test]
-fn short_run_of_kills() {
+fn short_run_loses_no_message_when_nodes_are_killed() {
     run(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let stats =
-            run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
+            run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &faults, Testbed::inject_fault)
                 .await;
         assert!(stats.resumptions > 0, "the run is invalid: no session was resumed: {stats:?}");
     });
@@ -199,8 +199,8 @@ fn nothing_acknowledged_is_lost_without_archives() {
         let (database, url) = postgres::Server::start().await;
         let cluster =
             Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
-        let scene = build_scene(cluster, database, url, SEND_INTERVAL).await;
-        let history = Box::pin(record_history(scene, Archives::None, &faults, Testbed::inject_fault)).await;
+        let testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
+        let history = Box::pin(record_history(testbed, Archives::None, &faults, Testbed::inject_fault)).await;
         println!("{:#?}", summary(&history));
         assert_eq!(check_with(Archives::None, &history), []);
     });
@@ -216,7 +216,7 @@ fn nothing_acknowledged_is_lost_when_the_network_fails() {
 
 /// A short version of the test above, for the default test run.
 #[test]
-fn short_run_with_a_partition() {
+fn short_run_loses_no_message_during_a_partition() {
     sandbox::run(run_with_partitions(3, &[Partition::Minority]));
 }
 
@@ -234,17 +234,17 @@ async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
     // Long timeouts, so that no fault lasts long enough for messages to be abandoned, even on a slow machine.
     let timeouts = "storage.patience = '5 min'\nclients.leader_patience = '5 s'";
     let options = Options::with_overrides(&format!("{timeouts}\nredis.url = '{}'", redis.url()));
-    let place = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
-    let cluster = Cluster::start_with_placement(routers, &options, &url, place).await;
-    let inject = async |scene: &mut Testbed, partition| scene.inject_partition(&network, partition).await;
+    let process_options = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
+    let cluster = Cluster::start_with_process_options(routers, &options, &url, process_options).await;
+    let inject = async |testbed: &mut Testbed, partition| testbed.inject_partition(&network, partition).await;
     // Send more slowly: these faults last longer, and each one's backlog must clear before the next.
-    let scene = Testbed { redis: Some(redis), ..build_scene(cluster, database, url, 3 * SEND_INTERVAL).await };
-    run_with_faults(scene, partitions, inject).await;
+    let testbed = Testbed { redis: Some(redis), ..start_testbed(cluster, database, url, 3 * SEND_INTERVAL).await };
+    run_with_faults(testbed, partitions, inject).await;
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
-    run(async { assert_no_violations(&fail_over(true).await) });
+    run(async { assert_no_violations(&record_database_failover(true).await) });
 }
 
 /// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
@@ -252,14 +252,14 @@ fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
 #[ignore = "asserts nothing: run it by hand"]
 fn failover_to_an_asynchronous_standby_reports_data_loss() {
     run(async {
-        let violations = print_violations(&fail_over(false).await);
+        let violations = print_violations(&record_database_failover(false).await);
         println!("{violations} violations resulted from the loss of the primary");
     });
 }
 
 /// Fault F12: the database address points to the standby before it is promoted, and the old primary later returns unaware of the failover.
 /// `is_synchronous` says whether commits wait for the standby.
-async fn fail_over(is_synchronous: bool) -> History {
+async fn record_database_failover(is_synchronous: bool) -> History {
     let (primary, standby, url) = postgres::Server::start_with_standby().await;
     if !is_synchronous {
         postgres::Server::disable_synchronous_standby(&url).await;
@@ -273,21 +273,21 @@ async fn fail_over(is_synchronous: bool) -> History {
             async || http::get(cluster.routers[0].http, "/metrics").await.filter(|it| it.1.contains(&expected_metric));
         until("the database durability metric", has_metric).await;
     }
-    let fail = async |scene: &mut Testbed, _| {
-        scene.database.kill().await;
+    let inject_failover = async |testbed: &mut Testbed, _| {
+        testbed.database.kill().await;
         address.redirect_to(standby.address().await);
-        scene.wait_until_not_ready(&scene.cluster.routers[0]).await;
+        testbed.wait_until_not_ready(&testbed.cluster.routers[0]).await;
         standby.promote().await;
-        scene.cluster.wait_until_ready().await;
-        scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-        scene.database.restart().await;
-        scene.database.assert_commit_blocks().await;
+        testbed.cluster.wait_until_ready().await;
+        testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+        testbed.database.restart().await;
+        testbed.database.assert_commit_blocks().await;
     };
     Box::pin(record_history(
-        build_scene(cluster, primary, url, SEND_INTERVAL).await,
+        start_testbed(cluster, primary, url, SEND_INTERVAL).await,
         Archives::Enabled,
         &["failover"],
-        fail,
+        inject_failover,
     ))
     .await
 }

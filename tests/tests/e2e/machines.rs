@@ -21,13 +21,13 @@ use vesta_tests::{http, postgres, run, sandbox, until, within};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, shell, start_cluster_with_users};
 use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, address, online, send_until_delivered};
-use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, build_scene, run_with_faults};
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, start_testbed, run_with_faults};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
 async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
     let clock = library.with_file_name(format!("clock-of-{}", node.name));
     for (name, value) in [("LD_PRELOAD", library), ("WRONG_CLOCK", &clock)] {
-        node.place.environment.push((name.into(), value.to_str().expect("a plain path").into()));
+        node.process_options.environment.push((name.into(), value.to_str().expect("a plain path").into()));
     }
     node.process.terminate().await;
     node.restart();
@@ -51,14 +51,14 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
         cluster.wait_until_ready().await;
         cluster.wait_until_settled().await;
         // Offsets each clock by `seconds` and makes it run `percent` too fast. Every second clock is skewed in the opposite direction.
-        let skew_clocks = async |scene: &mut Testbed, (seconds, percent): (i64, i64)| {
-            let before = (scene.clients.disconnections(), scene.cluster.status().await.terms);
+        let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
+            let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
             let directions = || [1, -1].into_iter().cycle();
             for (clock, direction) in clocks.iter().zip(directions()) {
                 let skew = format!("{} {}", seconds * direction, percent * direction);
                 fs::write(clock, skew).expect("a writable directory");
             }
-            for ((node, clock), direction) in scene.cluster.nodes().zip(&clocks).zip(directions()) {
+            for ((node, clock), direction) in testbed.cluster.nodes().zip(&clocks).zip(directions()) {
                 let offset_file = clock.with_extension("told");
                 let is_skewed = async || {
                     // Every HTTP response has a date, so the request makes the node read its clock.
@@ -69,12 +69,12 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
                 };
                 wait_for_evidence(&format!("the clock of {} is skewed", node.name), is_skewed).await;
             }
-            scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-            let after = (scene.clients.disconnections(), scene.cluster.status().await.terms);
+            testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+            let after = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
             assert_eq!(after, before, "a client disconnected or a leader changed");
         };
         let skews = [(3600, 0), (0, 0), (-3600, 0), (0, 10)];
-        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
+        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &skews, skew_clocks).await;
     });
 }
 
@@ -83,7 +83,7 @@ fn test_source_path(name: &str) -> PathBuf {
 }
 
 /// Limits a process to 10% of the time with SIGSTOP and SIGCONT, until the result is dropped.
-fn starve(process: u32) -> Child {
+fn starve_of_cpu(process: u32) -> Child {
     let line = "trap 'kill -CONT $1' EXIT; while kill -STOP $1; do sleep 0.09; kill -CONT $1; sleep 0.01; done";
     let mut command = Command::new("sh");
     command.args(["-c", line, "sh", &process.to_string()]).kill_on_drop(true).spawn().expect("sh runs")
@@ -98,19 +98,19 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     run(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let inject = async |scene: &mut Testbed, _| {
-            let elections = ElectionMonitor::start(&scene.cluster).await;
-            let router = scene.busiest_router().await;
-            let process = scene.cluster.routers[router].process.id();
-            let starving = starve(process);
-            scene.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
+        let inject = async |testbed: &mut Testbed, _| {
+            let elections = ElectionMonitor::start(&testbed.cluster).await;
+            let router = testbed.busiest_router().await;
+            let process = testbed.cluster.routers[router].process.id();
+            let starving = starve_of_cpu(process);
+            testbed.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
             drop(starving);
             // The last signal may have been SIGSTOP.
-            scene.cluster.routers[router].process.signal("CONT").await;
-            scene.cluster.wait_until_ready().await;
-            elections.assert_no_storm(&scene.cluster).await;
+            testbed.cluster.routers[router].process.signal("CONT").await;
+            testbed.cluster.wait_until_ready().await;
+            elections.assert_no_election_storm(&testbed.cluster).await;
         };
-        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
+        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &["starvation"; 2], inject).await;
     });
 }
 
@@ -183,7 +183,7 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
         add_test_accounts(&cluster).await;
         let manager = &mut cluster.managers[MANAGER_A];
         let memory_limit = (manager.process.anonymous_bytes() + HEADROOM) / 9 * 10;
-        manager.place.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
+        manager.process_options.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
         manager.process.terminate().await;
         manager.restart();
         manager.wait_until_ready().await;
@@ -299,8 +299,8 @@ fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
             router.wait_until_ready().await;
         }
         cluster.wait_until_ready().await;
-        let fail = async |scene: &mut Testbed, routers: usize| {
-            let without_power = scene.cluster.routers.iter_mut().zip(&disks).take(routers);
+        let cut_power = async |testbed: &mut Testbed, routers: usize| {
+            let without_power = testbed.cluster.routers.iter_mut().zip(&disks).take(routers);
             let mut powered_off = without_power.collect::<Vec<_>>();
             for (router, _) in &mut powered_off {
                 router.process.kill().await;
@@ -309,8 +309,8 @@ fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
                 disk.lose_power().await;
                 router.restart();
             }
-            scene.cluster.wait_until_ready().await;
+            testbed.cluster.wait_until_ready().await;
         };
-        run_with_faults(build_scene(cluster, database, url, SEND_INTERVAL).await, &[1, 3], fail).await;
+        run_with_faults(start_testbed(cluster, database, url, SEND_INTERVAL).await, &[1, 3], cut_power).await;
     });
 }

@@ -12,7 +12,7 @@ async fn status(cluster: &Cluster) -> Value {
 
 async fn restart_with(node: &mut Node, variables: &[(&str, &str)]) {
     node.process.terminate().await;
-    node.place.environment = variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    node.process_options.environment = variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
     node.restart();
 }
 
@@ -87,7 +87,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
         assert!(!text.await.contains("every shard is in its place"));
         assert_eq!(status(&cluster).await["settled"], false);
 
-        cluster.routers[2].place.environment.clear();
+        cluster.routers[2].process_options.environment.clear();
         for router in &mut cluster.routers {
             router.process.kill().await;
         }
@@ -103,7 +103,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
 }
 
 #[test]
-fn surplus_router_hands_over_despite_sigterm_and_then_waits_or_rejoins() {
+fn surplus_router_moves_its_shards_despite_sigterm_and_rejoins_only_if_configured() {
     run(async {
         let mut cluster = Cluster::start().await;
         cluster.access.ctl_with_retry(&["cluster", "size", "1"], "").await;
@@ -147,8 +147,8 @@ fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
         cluster.access.ctl_with_retry(&["cluster", "size", "1", "--wait"], "").await;
         let data = cluster.routers[1].data_directory();
         assert!(!data.exists() || std::fs::remove_dir_all(&data).is_ok());
-        let own = cluster.routers[1].internal.unwrap().to_string();
-        cluster.routers[1].place.environment = vec![("VESTA_CLUSTER_JOIN".into(), own.clone())];
+        let own = cluster.routers[1].internal_address.unwrap().to_string();
+        cluster.routers[1].process_options.environment = vec![("VESTA_CLUSTER_JOIN".into(), own.clone())];
         cluster.routers[1].restart();
         let heartbeat = "SELECT value FROM deployment_secrets WHERE name = 'cluster-heartbeat'";
         let mut seen = std::collections::HashSet::new();

@@ -157,7 +157,7 @@ fn metrics_keep_their_names_through_the_collector() {
         collector.wait_for_log("Everything is ready").await;
 
         // Routers export over gRPC, and connection managers over HTTP.
-        let place = |name: &str| {
+        let process_options = |name: &str| {
             let (address, protocol) = if name.starts_with("router") { (grpc, "grpc") } else { (http, "http/protobuf") };
             let variables = [
                 ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{address}")),
@@ -171,7 +171,7 @@ fn metrics_keep_their_names_through_the_collector() {
             ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
         };
         let cluster =
-            Cluster::start_with_placement(3, &Options::default(), &postgres::create_database().await, place).await;
+            Cluster::start_with_process_options(3, &Options::default(), &postgres::create_database().await, process_options).await;
         let (exported, direct) = (
             Prometheus::start_scraping([scraped]).await,
             Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await,

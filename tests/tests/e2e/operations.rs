@@ -154,7 +154,7 @@ async fn remote_ctl(cluster: &Cluster, name: &str, router: usize, arguments: &[&
     let (ca, certificate) =
         (text(&cluster.certificates.ca_certificate()), text(&cluster.certificates.certificate(name)));
     let key = text(&cluster.certificates.key(name));
-    let at = cluster.routers[router].internal.expect("routers listen").to_string();
+    let at = cluster.routers[router].internal_address.expect("routers listen").to_string();
     let options = ["ctl", "--address", &at, "--authority", &ca, "--certificate", &certificate, "--key", &key];
     vesta(&[&options, arguments].concat(), "secret\n").await
 }

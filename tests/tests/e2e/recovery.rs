@@ -9,7 +9,7 @@ use vesta_tests::deployment::{Cluster, Options};
 use vesta_tests::{postgres, run, sandbox};
 
 use crate::faults::partition_minority;
-use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, build_scene};
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, start_testbed};
 
 /// The number of repetitions of each failure.
 const REPETITIONS: usize = 5;
@@ -18,8 +18,8 @@ const REPETITIONS: usize = 5;
 pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration) {
     times.sort_unstable();
     let median = times[times.len() / 2];
-    let verdict = if median <= target { "met" } else { "MISSED" };
-    println!("{label}: {times:?}, median {median:?}; target {target:?}: {verdict}");
+    let result_text = if median <= target { "met" } else { "MISSED" };
+    println!("{label}: {times:?}, median {median:?}; target {target:?}: {result_text}");
 }
 
 /// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
@@ -29,20 +29,20 @@ fn messages_flow_again_after_a_leader_was_killed() {
     run(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
-        let mut scene = build_scene(cluster, database, url, SEND_INTERVAL).await;
-        scene.clients.start_sending();
-        scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+        let mut testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
+        testbed.clients.start_sending();
+        testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
         let mut times = Vec::new();
         for _ in 0..REPETITIONS {
-            let router = scene.busiest_router().await;
-            scene.clients.take_latencies();
-            scene.cluster.routers[router].process.kill().await;
-            scene.wait_for_leader_failover(router).await;
-            scene.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
-            times.extend(scene.clients.max_latency_per_pair().pop());
-            scene.cluster.routers[router].restart();
-            scene.cluster.wait_until_ready().await;
-            scene.cluster.wait_until_settled().await;
+            let router = testbed.busiest_router().await;
+            testbed.clients.take_latencies();
+            testbed.cluster.routers[router].process.kill().await;
+            testbed.wait_for_leader_failover(router).await;
+            testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
+            times.extend(testbed.clients.max_latency_per_pair().pop());
+            testbed.cluster.routers[router].restart();
+            testbed.cluster.wait_until_ready().await;
+            testbed.cluster.wait_until_settled().await;
         }
         report_durations("messages flowed again after a leader was killed", times, Duration::from_secs(3));
     });

@@ -72,7 +72,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
 
         let visits = visitors.finish().await;
         println!("{visits:#?}");
-        assert!(visits.answered > 0 && visits.errors.is_empty(), "{visits:#?}");
+        assert!(visits.succeeded > 0 && visits.errors.is_empty(), "{visits:#?}");
         workload.stop_and_drain().await;
         let times = workload.take_latencies();
         let late = times.iter().filter(|time| **time > NOTICEABLE_DELAY).count();
@@ -92,7 +92,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
 
 /// A short version of the test above, for the default test run: scales from one router to three, then decommissions the first.
 #[test]
-fn short_run_of_scaling() {
+fn short_run_scales_up_and_decommissions_without_losing_a_session() {
     run(async {
         let mut cluster = Cluster::start_with_routers(1, &Options::default(), &postgres::create_database().await).await;
         let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
@@ -265,17 +265,17 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
         let (_database, url) = postgres::Server::start_on(network.add_host("database")).await;
         let options = Options::with_overrides(&format!("cluster.join = ['{NAME}:{INTERNAL_PORT}']"));
         let mut zones = ZONES.iter().cycle();
-        let place = |name: &str| {
+        let process_options = |name: &str| {
             let host = network.add_host(name);
-            let mut place = ProcessOptions { host: Some(host.clone()), ..ProcessOptions::default() };
+            let mut process_options = ProcessOptions { host: Some(host.clone()), ..ProcessOptions::default() };
             if name.starts_with("router") {
                 network.add_host_name(NAME, &host);
                 let zone = zones.next().expect("the iterator cycles");
-                place.environment.push(("VESTA_CLUSTER_ZONE".into(), (*zone).into()));
+                process_options.environment.push(("VESTA_CLUSTER_ZONE".into(), (*zone).into()));
             }
-            place
+            process_options
         };
-        let cluster = Cluster::start_with_placement(2 * ZONES.len(), &options, &url, place).await;
+        let cluster = Cluster::start_with_process_options(2 * ZONES.len(), &options, &url, process_options).await;
         let status = cluster.status().await;
         println!("{status:?}");
         assert_eq!(status.routers.len(), 2 * ZONES.len());
@@ -354,7 +354,7 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
         let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build"));
         let older = |_: &str| ProcessOptions { program: Some(previous.clone()), ..ProcessOptions::default() };
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
-        let mut cluster = Cluster::start_with_placement(3, &options, &postgres::create_database().await, older).await;
+        let mut cluster = Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
         let plan = Workload { pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
         let mut workload = Clients::start(plan, "upgrade", &cluster.access, cluster.access.clone()).await;
         workload.start_sending();
@@ -366,7 +366,7 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
             for program in builds {
                 let step = if program.is_some() { "went back" } else { "is upgraded" };
                 assert_eq!(node.process.terminate().await.code(), Some(0), "{}", node.process.log());
-                node.place.program = program;
+                node.process_options.program = program;
                 node.restart();
                 node.wait_until_ready().await;
                 workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;

@@ -18,12 +18,12 @@ async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
     );
     let variables =
         [("OTEL_BSP_SCHEDULE_DELAY", "100"), ("OTEL_LOGS_EXPORTER", "none"), ("OTEL_METRICS_EXPORTER", "none")];
-    let place = ProcessOptions {
+    let process_options = ProcessOptions {
         environment: variables.map(|(name, value)| (name.into(), value.into())).into(),
         ..ProcessOptions::default()
     };
-    Cluster::start_with_placement(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| {
-        place.clone()
+    Cluster::start_with_process_options(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| {
+        process_options.clone()
     })
     .await
 }
@@ -142,7 +142,7 @@ fn standard_variables_configure_the_export_of_all_signals_over_http() {
             ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let (place, data) = (
+        let (process_options, data) = (
             ProcessOptions { environment: variables.into(), ..ProcessOptions::default() },
             directory.path().join("data"),
         );
@@ -150,7 +150,7 @@ fn standard_variables_configure_the_export_of_all_signals_over_http() {
             "vesta",
             &["serve", "--data", data.to_str().unwrap()],
             &directory.path().join("log"),
-            &place,
+            &process_options,
         );
         server.wait_for_log("clients can connect").await;
         assert!(server.terminate().await.success());

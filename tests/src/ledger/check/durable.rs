@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use super::HistoryIndex;
 use crate::ledger::history::Event;
-use crate::ledger::line::Line;
+use crate::ledger::test_message::TestMessage;
 
 /// The messages that the server is responsible for: acked and not bounced.
-fn accepted_messages<'a>(index: &'a HistoryIndex<'_>) -> impl Iterator<Item = &'a Line> {
+fn accepted_messages<'a>(index: &'a HistoryIndex<'_>) -> impl Iterator<Item = &'a TestMessage> {
     index.acked.difference(&index.bounced)
 }
 
@@ -15,10 +15,10 @@ fn accepted_messages<'a>(index: &'a HistoryIndex<'_>) -> impl Iterator<Item = &'
 pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut lost = Vec::new();
     for (owner, account) in index.accounts() {
-        let archived: HashSet<_> = index.archived(owner, account).collect();
+        let archived: HashSet<_> = index.archived_messages(owner, account).collect();
         let missing =
             accepted_messages(index).filter(|it| (it.from == owner || it.to == owner) && !archived.contains(it));
-        lost.extend(missing.map(|line| format!("{line:?} was acked but is not in the archive of {owner}")));
+        lost.extend(missing.map(|test_message| format!("{test_message:?} was acked but is not in the archive of {owner}")));
     }
     lost
 }
@@ -27,19 +27,19 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
 /// archive.
 pub(super) fn never_delivered(index: &HistoryIndex<'_>) -> Vec<String> {
     let missing = accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received.contains(it));
-    missing.map(|line| format!("{line:?} was acked but never delivered")).collect()
+    missing.map(|test_message| format!("{test_message:?} was acked but never delivered")).collect()
 }
 
 /// Rule C10: acks for messages that were never sent.
 pub(super) fn invalid_acks(index: &HistoryIndex<'_>) -> Vec<String> {
-    let never_sent = index.acked.difference(&index.sent).map(|line| format!("{line:?} was acked but never sent"));
+    let never_sent = index.acked.difference(&index.sent).map(|test_message| format!("{test_message:?} was acked but never sent"));
     let invalid_acks = index.accounts().filter(|(_, account)| account.events.contains(&Event::InvalidAck));
     never_sent.chain(invalid_acks.map(|(owner, _)| format!("{owner} got acks for more stanzas than it sent"))).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{line, row, set_archive, violated_rules};
+    use super::super::tests::{test_message, row, set_archive, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;
@@ -74,7 +74,7 @@ mod tests {
         assert_eq!(unacked, []);
         let refused = violated_rules(|one, two| {
             missing(two);
-            one.events.push(Event::Bounced(line(3)));
+            one.events.push(Event::Bounced(test_message(3)));
         });
         assert_eq!(refused, []);
     }
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn ack_for_an_unsent_message_is_a_violation() {
         assert_eq!(violated_rules(|one, _| one.events.push(Event::InvalidAck)), [Rule::AcksValid]);
-        let never_sent = violated_rules(|one, _| one.events.push(Event::Acked(line(4))));
+        let never_sent = violated_rules(|one, _| one.events.push(Event::Acked(test_message(4))));
         assert!(never_sent.contains(&Rule::AcksValid));
     }
 }

@@ -7,14 +7,14 @@ use crate::ledger::history::Event;
 pub(super) fn altered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut altered = Vec::new();
     for (owner, account) in index.accounts() {
-        altered.extend(account.archive.iter().filter_map(|row| match &row.line {
-            Ok(line) if index.is_sent_by_or_to(line, owner) => None,
-            Ok(line) => Some(format!("{line:?} in the archive of {owner} was never sent there")),
+        altered.extend(account.archive.iter().filter_map(|row| match &row.test_message {
+            Ok(test_message) if index.is_sent_by_or_to(test_message, owner) => None,
+            Ok(test_message) => Some(format!("{test_message:?} in the archive of {owner} was never sent there")),
             Err(text) => Some(format!("{text:?} in the archive of {owner} is not an intact test message")),
         }));
         altered.extend(account.events.iter().filter_map(|event| match event {
-            Event::Received(line) if !index.sent.contains(line) || line.to != owner => {
-                Some(format!("{line:?} was delivered to {owner} but never sent there"))
+            Event::Received(test_message) if !index.sent.contains(test_message) || test_message.to != owner => {
+                Some(format!("{test_message:?} was delivered to {owner} but never sent there"))
             }
             Event::Altered(text) => Some(format!("{text:?} was delivered to {owner} but is not an intact test message")),
             _ => None,
@@ -45,21 +45,21 @@ pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{line, row, set_archive, violated_rules};
+    use super::super::tests::{test_message, row, set_archive, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
-    use crate::ledger::history::{Account, Row};
+    use crate::ledger::history::{Account, ArchivedMessage};
 
     #[test]
     fn altered_or_never_sent_messages_are_detected() {
-        let altered = Row { id: "101".into(), line: Err("ledger".into()) };
+        let altered = ArchivedMessage { id: "101".into(), test_message: Err("ledger".into()) };
         let found = |rules: Vec<Rule>| rules.contains(&Rule::NothingAltered);
         assert!(found(violated_rules(|_, two| two.archive.push(altered))));
         assert!(found(violated_rules(|_, two| two.archive.push(row(0x101, 4)))));
         assert!(found(violated_rules(|_, two| two.events.push(Event::Altered("ledger".into())))));
-        assert!(found(violated_rules(|_, two| two.events.push(Event::Received(line(4))))));
+        assert!(found(violated_rules(|_, two| two.events.push(Event::Received(test_message(4))))));
         // A message is delivered to the wrong account.
-        assert!(found(violated_rules(|one, _| one.events.push(Event::Received(line(3))))));
+        assert!(found(violated_rules(|one, _| one.events.push(Event::Received(test_message(3))))));
     }
 
     #[test]

@@ -22,7 +22,7 @@ mod presence;
 use std::collections::{BTreeSet, HashSet};
 
 use super::history::{Account, Event, History};
-use super::line::Line;
+use super::test_message::TestMessage;
 
 /// A guarantee that a history is checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -110,23 +110,23 @@ pub fn check_with(archives: Archives, history: &History) -> Vec<Violation> {
 /// A history, with the events of all accounts aggregated.
 struct HistoryIndex<'a> {
     history: &'a History,
-    sent: BTreeSet<Line>,
-    acked: BTreeSet<Line>,
-    bounced: BTreeSet<Line>,
-    received: BTreeSet<Line>,
+    sent: BTreeSet<TestMessage>,
+    acked: BTreeSet<TestMessage>,
+    bounced: BTreeSet<TestMessage>,
+    received: BTreeSet<TestMessage>,
 }
 
 impl<'a> HistoryIndex<'a> {
     fn new(history: &'a History) -> Self {
-        let lines = |select: fn(&Event) -> Option<Line>| {
+        let collect_messages = |select: fn(&Event) -> Option<TestMessage>| {
             history.0.values().flat_map(|account| &account.events).filter_map(select).collect()
         };
         Self {
             history,
-            sent: lines(|event| if let Event::Sent(line) = event { Some(*line) } else { None }),
-            acked: lines(|event| if let Event::Acked(line) = event { Some(*line) } else { None }),
-            bounced: lines(|event| if let Event::Bounced(line) = event { Some(*line) } else { None }),
-            received: lines(|event| if let Event::Received(line) = event { Some(*line) } else { None }),
+            sent: collect_messages(|event| if let Event::Sent(test_message) = event { Some(*test_message) } else { None }),
+            acked: collect_messages(|event| if let Event::Acked(test_message) = event { Some(*test_message) } else { None }),
+            bounced: collect_messages(|event| if let Event::Bounced(test_message) = event { Some(*test_message) } else { None }),
+            received: collect_messages(|event| if let Event::Received(test_message) = event { Some(*test_message) } else { None }),
         }
     }
 
@@ -136,16 +136,16 @@ impl<'a> HistoryIndex<'a> {
     }
 
     /// Whether a message was sent, with `owner` as its sender or recipient.
-    fn is_sent_by_or_to(&self, line: &Line, owner: u32) -> bool {
-        self.sent.contains(line) && (line.from == owner || line.to == owner)
+    fn is_sent_by_or_to(&self, test_message: &TestMessage, owner: u32) -> bool {
+        self.sent.contains(test_message) && (test_message.from == owner || test_message.to == owner)
     }
 
     /// The messages in an account's archive that belong there, in archive order.
-    fn archived(&self, owner: u32, account: &'a Account) -> impl Iterator<Item = Line> {
+    fn archived_messages(&self, owner: u32, account: &'a Account) -> impl Iterator<Item = TestMessage> {
         account
             .archive
             .iter()
-            .filter_map(|row| row.line.as_ref().ok().copied())
+            .filter_map(|row| row.test_message.as_ref().ok().copied())
             .filter(move |it| self.is_sent_by_or_to(it, owner))
     }
 
@@ -191,9 +191,9 @@ pub fn summary(history: &History) -> Summary {
                 Event::Acked(_) => summary.acked += 1,
                 Event::Bounced(_) => summary.bounced += 1,
                 Event::Resent(_) => summary.resent += 1,
-                Event::Received(line) => {
+                Event::Received(test_message) => {
                     summary.received += 1;
-                    summary.redelivered += usize::from(!seen.insert(*line));
+                    summary.redelivered += usize::from(!seen.insert(*test_message));
                 }
                 Event::Disconnected => summary.disconnections += 1,
                 Event::Resumed => summary.resumptions += 1,
@@ -208,18 +208,18 @@ pub fn summary(history: &History) -> Summary {
 
 #[cfg(test)]
 mod tests {
-    use super::super::history::Row;
+    use super::super::history::ArchivedMessage;
     use super::*;
 
-    pub fn line(sequence: u32) -> Line {
-        Line { from: 1, to: 2, sequence }
+    pub fn test_message(sequence: u32) -> TestMessage {
+        TestMessage { from: 1, to: 2, sequence }
     }
 
-    pub fn row(id: u32, sequence: u32) -> Row {
-        Row { id: format!("{id:x}"), line: Ok(line(sequence)) }
+    pub fn row(id: u32, sequence: u32) -> ArchivedMessage {
+        ArchivedMessage { id: format!("{id:x}"), test_message: Ok(test_message(sequence)) }
     }
 
-    fn account(events: Vec<Event>, archive: Vec<Row>) -> Account {
+    fn account(events: Vec<Event>, archive: Vec<ArchivedMessage>) -> Account {
         let reverse_ids = Some(archive.iter().rev().map(|row| row.id.clone()).collect());
         Account { events, archive, reverse_ids }
     }
@@ -227,8 +227,8 @@ mod tests {
     /// A valid history in which account 1 sends three messages to account 2.
     fn valid_history() -> History {
         use Event::{Acked, Received, Sent};
-        let one = (1..=3).flat_map(|n| [Sent(line(n)), Acked(line(n))]).collect();
-        let two = (1..=3).map(|n| Received(line(n))).collect();
+        let one = (1..=3).flat_map(|n| [Sent(test_message(n)), Acked(test_message(n))]).collect();
+        let two = (1..=3).map(|n| Received(test_message(n))).collect();
         let archive = || vec![row(9, 1), row(10, 2), row(0x100, 3)];
         History([(1, account(one, archive())), (2, account(two, archive()))].into())
     }
@@ -242,7 +242,7 @@ mod tests {
         check(&history).into_iter().map(|violation| violation.rule).collect()
     }
 
-    pub fn set_archive(account: &mut Account, archive: Vec<Row>) {
+    pub fn set_archive(account: &mut Account, archive: Vec<ArchivedMessage>) {
         *account = self::account(account.events.clone(), archive);
     }
 
@@ -257,7 +257,7 @@ mod tests {
     fn summary_counts_redelivery_in_a_later_session() {
         let mut history = valid_history();
         let two = history.0.get_mut(&2).expect("the item exists");
-        two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(line(3))]);
+        two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(test_message(3))]);
         let summary = summary(&history);
         assert_eq!((summary.redelivered, summary.new_sessions, summary.disconnections), (1, 1, 1));
     }

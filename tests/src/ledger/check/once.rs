@@ -10,13 +10,13 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
         let mut seen = HashSet::new();
-        let repeated = index.archived(owner, account).filter(|line| !seen.insert(*line));
-        violations.extend(repeated.map(|line| format!("{line:?} is twice in the archive of {owner}")));
+        let repeated = index.archived_messages(owner, account).filter(|test_message| !seen.insert(*test_message));
+        violations.extend(repeated.map(|test_message| format!("{test_message:?} is twice in the archive of {owner}")));
         let mut seen_in_session = HashSet::new();
         for event in &account.events {
             match event {
-                Event::Received(line) if !seen_in_session.insert(*line) => {
-                    violations.push(format!("{line:?} was delivered twice in one session"));
+                Event::Received(test_message) if !seen_in_session.insert(*test_message) => {
+                    violations.push(format!("{test_message:?} was delivered twice in one session"));
                 }
                 Event::NewSession => seen_in_session.clear(),
                 _ => {}
@@ -28,7 +28,7 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{line, row, violated_rules};
+    use super::super::tests::{test_message, row, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;
@@ -45,7 +45,7 @@ mod tests {
         let redeliver_after = |between: Vec<Event>| {
             violated_rules(|_, two| {
                 two.events.extend(between);
-                two.events.push(Event::Received(line(3)));
+                two.events.push(Event::Received(test_message(3)));
             })
         };
         assert_eq!(redeliver_after(vec![]), [Rule::NoDuplicates]);

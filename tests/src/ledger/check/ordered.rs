@@ -4,33 +4,33 @@ use std::collections::{HashMap, HashSet};
 
 use super::HistoryIndex;
 use crate::ledger::history::Event;
-use crate::ledger::line::Line;
+use crate::ledger::test_message::TestMessage;
 
 /// Rule C3: messages that were archived or delivered out of order. Only the first copy of a duplicate is checked.
 pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
-        for (line, newest) in out_of_order(index.archived(owner, account)) {
-            violations.push(format!("{line:?} follows {newest} in the archive of {owner}"));
+        for (test_message, newest) in out_of_order(index.archived_messages(owner, account)) {
+            violations.push(format!("{test_message:?} follows {newest} in the archive of {owner}"));
         }
         let received =
-            account.events.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None });
+            account.events.iter().filter_map(|it| if let Event::Received(test_message) = it { Some(*test_message) } else { None });
         violations
-            .extend(out_of_order(received).into_iter().map(|(line, newest)| format!("{line:?} was delivered after {newest}")));
+            .extend(out_of_order(received).into_iter().map(|(test_message, newest)| format!("{test_message:?} was delivered after {newest}")));
     }
     violations
 }
 
 /// The messages that follow a newer message of the same conversation, each with that message's sequence number.
-fn out_of_order(lines: impl Iterator<Item = Line>) -> Vec<(Line, u32)> {
+fn out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMessage, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
     let mut late = Vec::new();
-    for line in lines.filter(|line| seen.insert(*line)) {
-        let newest = newest.entry((line.from, line.to)).or_default();
-        if line.sequence < *newest {
-            late.push((line, *newest));
+    for test_message in test_messages.filter(|test_message| seen.insert(*test_message)) {
+        let newest = newest.entry((test_message.from, test_message.to)).or_default();
+        if test_message.sequence < *newest {
+            late.push((test_message, *newest));
         }
-        *newest = line.sequence.max(*newest);
+        *newest = test_message.sequence.max(*newest);
     }
     late
 }

@@ -46,12 +46,12 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
             let policy = header(&response, "content-security-policy");
             assert!(policy.contains("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
         }
-        let public = header(&send(log_in(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
+        let set_cookie = header(&send(log_in(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
         assert!(
-            ["HttpOnly", "SameSite=Strict", "Secure"].iter().all(|attribute| public.contains(attribute)),
-            "{public}"
+            ["HttpOnly", "SameSite=Strict", "Secure"].iter().all(|attribute| set_cookie.contains(attribute)),
+            "{set_cookie}"
         );
-        let cookie = public.split(';').next().unwrap();
+        let cookie = set_cookie.split(';').next().unwrap();
         let get = async |path: &str| send(http().get(format!("{url}{path}")).header("cookie", cookie)).await;
         let page = get("/run/user.add?account=eve@vesta.example&password=x").await.text().await.unwrap();
         let token = page.split("name=\"_csrf\" value=\"").nth(1).unwrap().split('"').next().unwrap();

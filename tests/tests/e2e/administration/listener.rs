@@ -50,7 +50,7 @@ async fn response_status(stream: &mut TcpStream, request: &str) -> Option<u16> {
 }
 
 #[test]
-fn every_spelling_of_one_address_shares_its_throttle() {
+fn all_notations_of_an_ip_address_share_one_login_throttle() {
     run(async {
         let server = Single::start_with(&options(BEHIND_PROXY)).await;
         let (http, url) = (http(), console_url(&server.process));
@@ -129,7 +129,7 @@ fn one_address_cannot_take_all_connections() {
 }
 
 #[test]
-fn unfinished_requests_through_a_proxy_count_as_their_senders_connections() {
+fn pending_proxied_requests_count_against_the_clients_connection_limit() {
     run(async {
         let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.connections_per_address = 2"))).await;
         let (address, mut open_connections) = (console_address(&server.process), Vec::new());
@@ -196,8 +196,8 @@ fn automatic_ban_also_applies_to_the_console() {
     });
 }
 
-fn https_options(more: &str) -> Options {
-    options(&format!("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'\n{more}"))
+fn https_options(extra_settings: &str) -> Options {
+    options(&format!("console.https = '127.0.0.1:0'\nclients.certificate_reload_interval = '1 s'\n{extra_settings}"))
 }
 
 /// An HTTPS client that trusts only one certificate file, and resolves `name` to loopback.

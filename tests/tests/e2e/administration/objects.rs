@@ -138,7 +138,7 @@ async fn check_lists(api: &Api) {
 }
 
 #[test]
-fn lists_have_totals_an_order_and_a_search_on_sqlite() {
+fn lists_support_totals_sorting_and_search_on_sqlite() {
     run(async {
         let single = Single::start_with(&options("")).await;
         check_lists(&Api::new(&single.process, &single.access, "administrator").await).await;
@@ -146,7 +146,7 @@ fn lists_have_totals_an_order_and_a_search_on_sqlite() {
 }
 
 #[test]
-fn lists_have_totals_an_order_and_a_search_on_postgres() {
+fn lists_support_totals_sorting_and_search_on_postgres() {
     run(async {
         let cluster = Cluster::start_with(&options("")).await;
         check_lists(&Api::new(&cluster.routers[0].process, &cluster.access, "administrator").await).await;

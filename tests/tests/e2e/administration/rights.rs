@@ -60,7 +60,7 @@ fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
 }
 
 #[test]
-fn a_token_outlives_neither_the_expiry_nor_the_revocation_of_its_parent() {
+fn child_token_expires_and_is_revoked_with_its_parent() {
     run(async {
         let server = Single::start_with(&options("")).await;
         let parent = Api::new(&server.process, &server.access, "administrator --lifetime 1h").await;

@@ -95,7 +95,7 @@ fn pubsub(request: &str) -> String {
     format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
 }
 
-async fn topics_map_both_ways(version: &str) {
+async fn check_topic_mapping(version: &str) {
     let (broker, romeo_address) = (Broker::start().await, address("romeo"));
     let routes = format!(
         "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
@@ -164,13 +164,13 @@ async fn topics_map_both_ways(version: &str) {
 }
 
 #[test]
-fn topics_map_both_ways_in_version_5() {
-    run(topics_map_both_ways("5"));
+fn topics_are_bridged_both_ways_with_mqtt_5() {
+    run(check_topic_mapping("5"));
 }
 
 #[test]
-fn topics_map_both_ways_in_version_3() {
-    run(topics_map_both_ways("3.1.1"));
+fn topics_are_bridged_both_ways_with_mqtt_3() {
+    run(check_topic_mapping("3.1.1"));
 }
 
 #[test]

@@ -153,8 +153,8 @@ fn component_gets_only_granted_privileges_and_delegations() {
         let grants = "privileges = { roster = 'both', message = true, presence = true, iq = { 'vcard-temp' = 'get' } }\ndelegations = ['urn:example:oracle']";
         let single = Single::start_with(&options(listen, grants)).await;
         let (seen, mut inbox) = mpsc::unbounded_channel();
-        let note = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
-        let (messages, presences, pushes) = (note.clone(), note.clone(), note);
+        let record_text = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
+        let (messages, presences, pushes) = (record_text.clone(), record_text.clone(), record_text);
         let gate = component(listen, "secret")
             .on_message(move |_, it| messages(xml(&it.stanza.to_element().unwrap())))
             .on_presence(move |_, it| presences(format!("presence of {}", it.from)))

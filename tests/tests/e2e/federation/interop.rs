@@ -23,7 +23,7 @@ const S2S_PORT: u16 = 6269;
 const S2S_DIRECT_TLS_PORT: u16 = 6270;
 
 fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&str, &str)]) -> Process {
-    let place = ProcessOptions {
+    let process_options = ProcessOptions {
         environment: environment.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect(),
         ..ProcessOptions::default()
     };
@@ -32,7 +32,7 @@ fn launch(program: &str, arguments: &[&str], directory: &Path, environment: &[(&
         &system_program(program),
         arguments,
         &directory.join(format!("{program}.log")),
-        &place,
+        &process_options,
     )
 }
 
@@ -201,25 +201,25 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
 
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
-fn prosody_by_certificate_and_direct_tls() {
+fn federates_with_prosody_by_certificate_and_direct_tls() {
     check_federation(prosody, false, true);
 }
 
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
-fn prosody_by_dialback() {
+fn federates_with_prosody_by_dialback() {
     check_federation(prosody, true, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
-fn ejabberd_by_certificate() {
+fn federates_with_ejabberd_by_certificate() {
     check_federation(ejabberd, false, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
-fn ejabberd_by_dialback() {
+fn federates_with_ejabberd_by_dialback() {
     check_federation(ejabberd, true, false);
 }
 

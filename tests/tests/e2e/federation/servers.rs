@@ -122,7 +122,7 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
 }
 
 #[test]
-fn a_dead_peer_delays_nobody_and_its_stanzas_bounce() {
+fn unreachable_peer_delays_no_other_traffic_and_its_stanzas_bounce() {
     run(async {
         let (ca, silent) = (TestCa::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
         let settings = format!(

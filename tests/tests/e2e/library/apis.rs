@@ -17,7 +17,7 @@ use vesta_tests::until;
 use super::next;
 use super::server::{Server, User};
 
-type Outcome = Result<(), Error>;
+type CheckResult = Result<(), Error>;
 
 pub async fn check(server: &Server, romeo: &User, juliet: &User) {
     check_discovery(server, romeo, juliet).await.expect("discovery");
@@ -34,7 +34,7 @@ fn is_refused<T>(outcome: Result<T, Error>, condition: Condition) -> bool {
     matches!(outcome, Err(Error::Refused(error)) if error.condition == condition)
 }
 
-async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> CheckResult {
     assert_eq!(romeo.find_services(ns::MUC).await?[0].0, server.jid("rooms."));
     let juliet_jid = juliet.jid.clone();
     let mut presence = romeo.stanzas(move |it| {
@@ -55,7 +55,7 @@ async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> Outcom
     Ok(())
 }
 
-async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> CheckResult {
     let [owner_node, reader_node] = [romeo, juliet].map(|it| it.node(server.jid("pubsub."), "news"));
     let (mut notifications, payload) =
         (juliet.notifications("news"), Element::new("urn:example", "news").with_text("<b> & é"));
@@ -81,7 +81,7 @@ async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> Outcome {
     owner_node.delete().await
 }
 
-async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> CheckResult {
     assert_eq!(juliet.avatar(&juliet.account).await?, None);
     juliet.set_vcard(&VCard::empty().with_field("NICKNAME", "Jule").with_field("FN", "Juliet Capulet")).await?;
     assert_eq!(romeo.vcard(&juliet.account).await?.field("NICKNAME").as_deref(), Some("Jule"));
@@ -104,7 +104,7 @@ async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> Outcome 
     Ok(())
 }
 
-async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> Outcome {
+async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> CheckResult {
     let address = server.jid("garden@rooms.").to_bare();
     let room = romeo.join(&address, "Romeo", Join::default()).await?;
     room.set_options(&[("muc#roomconfig_roomname", "The garden")]).await?;
@@ -146,7 +146,7 @@ pub async fn next_chat(messages: &mut vesta_client::extension::Subscription<mess
     }
 }
 
-async fn check_messages(romeo: &User, juliet: &User) -> Outcome {
+async fn check_messages(romeo: &User, juliet: &User) -> CheckResult {
     let (mut romeo_messages, mut juliet_messages, kind, to) =
         (romeo.messages(), juliet.messages(), MessageType::Chat, || juliet.jid.clone());
     romeo.send(message::chat_state(kind, to(), ChatState::Composing)).await?;
@@ -184,7 +184,7 @@ impl Payload for Number {
     }
 }
 
-async fn check_extensions(romeo: &User, juliet: &User) -> Outcome {
+async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
     let (mut numbers, mut message) = (juliet.messages_with::<Number>(), stanza::chat(juliet.jid.clone(), "seven"));
     message.append(&Number(7).to_element());
     romeo.send(message).await?;
@@ -204,7 +204,7 @@ async fn check_extensions(romeo: &User, juliet: &User) -> Outcome {
     }
 }
 
-async fn check_settings(server: &Server, romeo: &User) -> Outcome {
+async fn check_settings(server: &Server, romeo: &User) -> CheckResult {
     let (tybalt, mut changes) = (server.jid("tybalt@"), romeo.block_list_changes());
     assert_eq!(romeo.block_list().await?, []);
     romeo.block(&tybalt).await?;
@@ -219,7 +219,7 @@ async fn check_settings(server: &Server, romeo: &User) -> Outcome {
     Ok(())
 }
 
-async fn check_accounts(server: &Server, romeo: &User) -> Outcome {
+async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
     const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
     // A new role resets the account's stream, and the client logs in again.

@@ -33,7 +33,7 @@ try {
 </script>"#;
 
 #[test]
-fn chromium_hears_its_own_audio_from_the_example() {
+fn call_example_echoes_audio_back_to_chromium() {
     run(Box::pin(async {
         let server = Server::vesta("").await;
         let ((romeo, juliet), listener, mut tasks) =

@@ -17,7 +17,7 @@ mod react;
 mod room;
 
 #[test]
-fn the_manuals_bot_handles_more_offline_messages_than_a_subscription_holds() {
+fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
     run(Box::pin(async {
         const COUNT: usize = 1_500;
         let server = Server::vesta("modules.offline.messages_max = 2000").await;

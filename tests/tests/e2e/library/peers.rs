@@ -11,7 +11,7 @@ use super::files::{content, file, options};
 use super::next;
 use super::server::Server;
 
-async fn exchange(program: &Path, arguments: &[&str]) {
+async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
     let server = Server::vesta("").await;
     let ((romeo, _), bytes, port) =
         (server.romeo_and_juliet().await, content(150_001), server.starttls.port().to_string());
@@ -41,7 +41,7 @@ async fn exchange(program: &Path, arguments: &[&str]) {
 #[test]
 fn files_go_to_and_from_slixmpp() {
     run(Box::pin(async {
-        exchange(&crate::slixmpp::python().await, &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")]).await
+        check_file_round_trip(&crate::slixmpp::python().await, &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")]).await
     }));
 }
 
@@ -50,6 +50,6 @@ fn files_go_to_and_from_slixmpp() {
 fn files_go_to_and_from_smack() {
     run(Box::pin(async {
         let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
-        exchange("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
+        check_file_round_trip("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
     }));
 }

@@ -68,7 +68,7 @@ fn every_transport_goes_through_socks5_and_http_proxies() {
 }
 
 #[test]
-fn host_meta_leads_to_a_secure_websocket() {
+fn client_discovers_a_secure_websocket_through_host_meta() {
     run(Box::pin(async {
         let (https, proxy, mut tasks) =
             (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());

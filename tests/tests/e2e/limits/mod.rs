@@ -91,7 +91,7 @@ fn options(proxy: SocketAddr) -> Options {
 }
 
 /// Parses the manual's table of limits into each row's name, default value and documented outcome.
-fn rows() -> Vec<[&'static str; 3]> {
+fn documented_limits() -> Vec<[&'static str; 3]> {
     let table = MANUAL
         .lines()
         .skip_while(|line| !line.starts_with("| limit |"))
@@ -108,14 +108,14 @@ async fn new_user(server: &Single, name: &str) -> Player {
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal.
-async fn probe(server: &Single, listeners: [SocketAddr; 2], row: &str, account: String) -> String {
-    eprintln!("{account}: {row}");
-    if let Some(refusal) = connections::probe(server, listeners, row, &account).await {
+async fn exceed_limit(server: &Single, listeners: [SocketAddr; 2], limit_name: &str, account: String) -> String {
+    eprintln!("{account}: {limit_name}");
+    if let Some(refusal) = connections::exceed_limit(server, listeners, limit_name, &account).await {
         return refusal;
     }
-    match outboxes::probe(server, row, &account).await {
+    match outboxes::exceed_limit(server, limit_name, &account).await {
         Some(refusal) => refusal,
-        None => stanzas::probe(server, row, &account).await,
+        None => stanzas::exceed_limit(server, limit_name, &account).await,
     }
 }
 
@@ -135,13 +135,13 @@ fn each_limit_refuses_clearly_while_others_are_served() {
         };
         let probes = async {
             let mut mismatches = Vec::new();
-            for (number, [name, _, outcome]) in rows().into_iter().enumerate() {
+            for (number, [name, _, outcome]) in documented_limits().into_iter().enumerate() {
                 if TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
                     continue;
                 }
                 current.set(name);
                 // A probe that gets no answer panics, and the other rows are still tried.
-                let probe = AssertUnwindSafe(probe(&server, [web, proxy], name, format!("user{number}")));
+                let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
                 let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
                 if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {
                     mismatches.push(format!(
@@ -160,16 +160,16 @@ fn each_limit_refuses_clearly_while_others_are_served() {
 }
 
 #[test]
-fn the_table_has_the_defaults_and_names_existing_tests() {
+fn documented_limits_match_the_defaults_and_have_tests() {
     run(async {
         let defaults: toml::Value =
             toml::from_str(&vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
-        for [name, default, _] in rows().into_iter().filter(|[name, ..]| name.starts_with('`')) {
+        for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
             let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
             assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
         }
         for (name, test) in TESTED_ELSEWHERE {
-            assert!(rows().iter().any(|[row_name, ..]| *row_name == name), "{name}");
+            assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
             let mut search = std::process::Command::new("git");
             search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));
             assert!(search.status().unwrap().success(), "{test}");

@@ -24,9 +24,9 @@ async fn flood(sender: &mut Player, to: &str, count: usize) {
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
-pub async fn probe(server: &Single, row: &str, name: &str) -> Option<String> {
+pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Option<String> {
     let reader = format!("{name}-reader@{DOMAIN}");
-    match row {
+    match limit_name {
         "unacknowledged stanzas of all sessions" => {
             server.access.add_user(&reader).await;
             let (mut sender, mut sessions) = (new_user(server, name).await, Vec::new());

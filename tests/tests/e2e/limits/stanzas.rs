@@ -18,7 +18,7 @@ async fn send_and_get_answer(player: &mut Player, stanza: &str) -> Element {
 }
 
 /// Sends the stanzas one by one, and returns the answer to the last. Returns "too early" if an earlier one is refused.
-async fn answer_to_last(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
+async fn send_all_and_get_last_answer(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
     let mut stanzas = Vec::from_iter(stanzas);
     let last = stanzas.pop().expect("a stanza");
     for stanza in stanzas {
@@ -32,7 +32,7 @@ async fn answer_to_last(player: &mut Player, stanzas: impl IntoIterator<Item = S
 
 /// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
 /// bounces.
-async fn bounce_of_last_message(
+async fn send_until_bounce(
     player: &mut Player,
     to: impl Fn(usize) -> String,
     accepted: usize,
@@ -67,11 +67,11 @@ fn repeat_with_index(count: usize, stanza: impl Fn(usize) -> String) -> Vec<Stri
 }
 
 /// Slightly exceeds the limit `limit_name` from a new account, and returns the server's refusal.
-pub async fn probe(server: &Single, row: &str, name: &str) -> String {
-    let (mut player, row) = (new_user(server, name).await, row.trim_matches('`'));
+pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> String {
+    let (mut player, limit_name) = (new_user(server, name).await, limit_name.trim_matches('`'));
     let filler = |bytes: usize| "x".repeat(bytes);
     let message = |children: String| format!("<message id='ID' to='nobody@nowhere.{DOMAIN}'>{children}</message>");
-    let stanzas = match row {
+    let stanzas = match limit_name {
         "limits.stanza" => vec![message(filler(256 << 10))],
         "a stanza's depth" => vec![message("<x>".repeat(64))],
         "a stanza as it is delivered" => return probe_escaped_id(&mut player).await,
@@ -135,16 +135,16 @@ pub async fn probe(server: &Single, row: &str, name: &str) -> String {
         "modules.upload.file_bytes_max" => vec![slot_request(20_000_001)],
         "modules.upload.account_bytes_max" => [20_000_000, 20_000_000, 10_000_001].map(slot_request).into(),
         "federation.queue_messages" => {
-            return bounce_of_last_message(&mut player, |_| "a@one.far.example".into(), 4, ".").await;
+            return send_until_bounce(&mut player, |_| "a@one.far.example".into(), 4, ".").await;
         }
         "federation.queue_size" => {
-            return bounce_of_last_message(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
+            return send_until_bounce(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
         }
         "queues to other servers" => return probe_federation_queues(&mut player).await,
-        _ if row.contains("muc") || row.contains("occupant") || row.contains("room") => room_probe_stanzas(row, name),
-        _ => return probe_pubsub(server, &mut player, row, name).await,
+        _ if limit_name.contains("muc") || limit_name.contains("occupant") || limit_name.contains("room") => room_probe_stanzas(limit_name, name),
+        _ => return probe_pubsub(server, &mut player, limit_name, name).await,
     };
-    answer_to_last(&mut player, stanzas).await
+    send_all_and_get_last_answer(&mut player, stanzas).await
 }
 
 fn slot_request(size: usize) -> String {
@@ -166,9 +166,9 @@ async fn probe_escaped_id(player: &mut Player) -> String {
 async fn probe_offline_quota(server: &Single, flooder: &mut Player) -> String {
     let absent = format!("absent@{DOMAIN}");
     server.access.add_user(&absent).await;
-    let refusal = bounce_of_last_message(flooder, |_| absent.clone(), 20, ".").await;
+    let refusal = send_until_bounce(flooder, |_| absent.clone(), 20, ".").await;
     assert!(
-        bounce_of_last_message(&mut new_user(server, "friend").await, |_| absent.clone(), 2, "hello")
+        send_until_bounce(&mut new_user(server, "friend").await, |_| absent.clone(), 2, "hello")
             .await
             .contains("service-unavailable")
     );
@@ -186,7 +186,7 @@ async fn probe_federation_queues(player: &mut Player) -> String {
     to_xml(&player.wait_for("a refusal", |it| to_xml(it).contains("resource-constraint")).await)
 }
 
-fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
+fn room_probe_stanzas(limit_name: &str, name: &str) -> Vec<String> {
     let room = |at: usize| format!("{name}-{at}@rooms.{DOMAIN}");
     let join = |at| format!("<presence id='ID' to='{}/me'><x xmlns='{}'/></presence>", room(at), ns::MUC);
     let unlock =
@@ -201,7 +201,7 @@ fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
             ns::MUC_USER
         )
     };
-    let occupant_stanzas = match row {
+    let occupant_stanzas = match limit_name {
         "modules.muc.limits.rooms_per_account" => return repeat_with_index(3, join),
         // Because of its size, each message uses 10 of the 20 messages allowed per minute.
         "modules.muc.limits.messages_per_minute" => {
@@ -228,13 +228,13 @@ fn room_probe_stanzas(row: &str, name: &str) -> Vec<String> {
         "an occupant's presence" => {
             vec![presence(format!(" xmlns:a='{}'>{}", "n".repeat(2_000), "<a:x/>".repeat(2_000)))]
         }
-        _ => panic!("no test for the limit {row}"),
+        _ => panic!("no test for the limit {limit_name}"),
     };
     [join(0), unlock].into_iter().chain(occupant_stanzas).collect()
 }
 
-async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &str) -> String {
-    let service = if row.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
+async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, name: &str) -> String {
+    let service = if limit_name.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
     let create = |node: &str| pubsub(&service, format!("<create node='{node}'/>"));
     let publish = |id: String, payload: &str, max_items: &str| {
         let options = format!(
@@ -245,7 +245,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &st
         let item = format!("<item id='{id}'><p xmlns='p'>{payload}</p></item>");
         pubsub(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
     };
-    let stanzas = match row.rsplit('.').next().unwrap_or_default() {
+    let stanzas = match limit_name.rsplit('.').next().unwrap_or_default() {
         "nodes_per_account" => repeat_with_index(3, |at| create(&format!("{name}-{at}"))),
         "items_max" if service.is_empty() => repeat_with_index(3, |at| publish(at.to_string(), "", "max")),
         "items_max" => vec![publish("0".into(), "", "3")],
@@ -260,30 +260,30 @@ async fn probe_pubsub(server: &Single, player: &mut Player, row: &str, name: &st
             );
             vec![create(name), iq_set(&service, request)]
         }
-        "nodes_max" => return fill_service(server).await,
+        "nodes_max" => return fill_pubsub_service(server).await,
         "subscriptions_per_account" => {
             let subscribe = |at| pubsub(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
             let stanzas = repeat_with_index(4, subscribe);
-            let refusal = answer_to_last(player, stanzas).await;
-            empty_service(server).await;
+            let refusal = send_all_and_get_last_answer(player, stanzas).await;
+            empty_pubsub_service(server).await;
             return refusal;
         }
-        _ => panic!("no test for the limit {row}"),
+        _ => panic!("no test for the limit {limit_name}"),
     };
-    answer_to_last(player, stanzas).await
+    send_all_and_get_last_answer(player, stanzas).await
 }
 
 /// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
-async fn fill_service(server: &Single) -> String {
+async fn fill_pubsub_service(server: &Single) -> String {
     let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
-        answer_to_last(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create))
+        send_all_and_get_last_answer(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create))
             .await;
     }
-    answer_to_last(&mut new_user(server, "late").await, [create(12)]).await
+    send_all_and_get_last_answer(&mut new_user(server, "late").await, [create(12)]).await
 }
 
-async fn empty_service(server: &Single) {
+async fn empty_pubsub_service(server: &Single) {
     for node in 0..12 {
         server
             .access

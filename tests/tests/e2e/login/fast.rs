@@ -32,11 +32,11 @@ pub(super) async fn authenticate(
     (player, answer)
 }
 
-pub(super) async fn with_password(access: &Access, extra_xml: &str) -> (Player, Element) {
+pub(super) async fn authenticate_with_password(access: &Access, extra_xml: &str) -> (Player, Element) {
     authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), extra_xml).await
 }
 
-async fn with_token(
+async fn authenticate_with_token(
     access: &Access,
     device: &str,
     token: &str,
@@ -54,7 +54,7 @@ async fn with_token(
     .await
 }
 
-fn token_in(success: &Element) -> String {
+fn issued_token(success: &Element) -> String {
     success
         .child(ns::FAST, "token")
         .and_then(|token| token.attribute("token"))
@@ -63,7 +63,7 @@ fn token_in(success: &Element) -> String {
 }
 
 async fn assert_token_refused(access: &Access, device: &str, token: &str, attributes: &str) {
-    let answer = to_xml(&with_token(access, device, token, attributes, "").await.1);
+    let answer = to_xml(&authenticate_with_token(access, device, token, attributes, "").await.1);
     assert!(answer.starts_with("<failure") && answer.contains("not-authorized"), "{answer}");
 }
 
@@ -73,20 +73,20 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
         let server = Single::start().await;
         let access = &server.access;
         access.add_user(ANN).await;
-        let first = token_in(&with_password(access, TOKEN_REQUEST).await.1);
+        let first = issued_token(&authenticate_with_password(access, TOKEN_REQUEST).await.1);
         assert_token_refused(access, "another device", &first, "").await;
-        with_token(access, "phone", &first, "count='1'", "").await;
+        authenticate_with_token(access, "phone", &first, "count='1'", "").await;
         assert_token_refused(access, "phone", &first, "count='1'").await;
         assert_token_refused(access, "phone", &first, "").await;
         // The previous token stays valid, because the response that carried its successor may have been lost.
-        let second = token_in(&with_token(access, "phone", &first, "count='2'", "").await.1);
-        let third = token_in(&with_token(access, "phone", &second, "count='1'", "").await.1);
+        let second = issued_token(&authenticate_with_token(access, "phone", &first, "count='2'", "").await.1);
+        let third = issued_token(&authenticate_with_token(access, "phone", &second, "count='1'", "").await.1);
         assert_token_refused(access, "phone", &first, "count='3'").await;
-        assert_eq!(with_token(access, "phone", &third, "invalidate='true'", "").await.1.name(), "success");
+        assert_eq!(authenticate_with_token(access, "phone", &third, "invalidate='true'", "").await.1.name(), "success");
         assert_token_refused(access, "phone", &third, "").await;
 
         for (command, undo) in [("passwd", None), ("lock", Some("unlock"))] {
-            let token = token_in(&with_password(access, TOKEN_REQUEST).await.1);
+            let token = issued_token(&authenticate_with_password(access, TOKEN_REQUEST).await.1);
             access.ctl_with_retry(&["user", command, ANN], &format!("{PASSWORD}\n")).await;
             assert_token_refused(access, "phone", &token, "").await;
             if let Some(undo) = undo {
@@ -96,7 +96,7 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
 
         for is_by_user in [true, false] {
             let (mut phone, success) =
-                with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
+                authenticate_with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
             let devices = ctl_json(access, &format!("user clients {ANN}")).await;
             let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
             assert!(device["connected"] == true && device["has_token"] == true, "{device}");
@@ -111,20 +111,20 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
                 access.ctl_with_retry(&["user", "revoke", ANN, id], "").await;
             }
             assert_closed_with(&mut phone, "revoked").await;
-            assert_token_refused(access, "phone", &token_in(&success), "").await;
+            assert_token_refused(access, "phone", &issued_token(&success), "").await;
         }
     });
 }
 
 #[test]
-fn one_exchange_binds_and_enables_features_and_another_resumes() {
+fn sasl2_binds_enables_features_and_resumes_inline() {
     run(async {
         let cluster = Cluster::start().await;
         let access = &cluster.access;
         access.add_user(ANN).await;
         let features = "<enable xmlns='urn:xmpp:sm:3' resume='true'/><enable xmlns='urn:xmpp:carbons:2'/><inactive xmlns='urn:xmpp:csi:0'/>";
         let bind = format!("<bind xmlns='{}'><tag>Phone</tag>{features}</bind>", ns::BIND2);
-        let (mut phone, success) = with_password(access, &format!("{TOKEN_REQUEST}{bind}")).await;
+        let (mut phone, success) = authenticate_with_password(access, &format!("{TOKEN_REQUEST}{bind}")).await;
         let address = success.child(ns::SASL2, "authorization-identifier").unwrap().text();
         assert!(address.starts_with("ann@vesta.example/Phone."), "{address}");
         let enabled = success.child(ns::BIND2, "bound").unwrap().child(ns::STREAM_MANAGEMENT, "enabled").unwrap();
@@ -137,7 +137,7 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
         let elsewhere = Access { starttls: access.starttls[1..].to_vec(), ..access.clone() };
         let resume =
             format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>{bind}", enabled.attribute("id").unwrap());
-        let (mut phone, resumed) = with_token(&elsewhere, "phone", &token_in(&success), "", &resume).await;
+        let (mut phone, resumed) = authenticate_with_token(&elsewhere, "phone", &issued_token(&success), "", &resume).await;
         assert!(
             resumed.child(ns::STREAM_MANAGEMENT, "resumed").is_some() && resumed.child(ns::BIND2, "bound").is_none(),
             "{resumed:?}"
@@ -150,10 +150,10 @@ fn one_exchange_binds_and_enables_features_and_another_resumes() {
         );
 
         // A failed resumption binds instead, and the device's new session replaces its old one.
-        let (_, bound) = with_token(
+        let (_, bound) = authenticate_with_token(
             access,
             "phone",
-            &token_in(&resumed),
+            &issued_token(&resumed),
             "",
             &format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='1-x'/>{bind}"),
         )
@@ -223,7 +223,7 @@ fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
     run(async {
         let server = Single::start().await;
         server.access.add_user(ANN).await;
-        let place = ProcessOptions {
+        let process_options = ProcessOptions {
             environment: vec![(
                 "NODE_EXTRA_CA_CERTS".into(),
                 server.access.certificate.certificate.display().to_string(),
@@ -231,7 +231,7 @@ fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
             ..ProcessOptions::default()
         };
         let url = format!("xmpp://{}", server.access.starttls[0]);
-        start_node_script("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &place)
+        start_node_script("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &process_options)
             .await
             .wait_for_log("passed")
             .await;

@@ -46,7 +46,7 @@ async fn roster(player: &mut Player) -> Vec<String> {
 }
 
 #[test]
-fn logins_survive_one_server_and_fail_temporarily_without_any() {
+fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let (ca, entries) = (Ca::new(directory.path(), "ca"), person("ann") + &person("ben"));
@@ -116,7 +116,7 @@ fn logins_survive_one_server_and_fail_temporarily_without_any() {
 }
 
 #[test]
-fn a_server_from_an_unknown_ca_gets_no_password() {
+fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let slapd = Slapd::start(&Ca::new(directory.path(), "unknown"), &person("ann")).await;

@@ -86,7 +86,7 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
 }
 
 #[test]
-fn a_certificate_opens_an_account_only_while_the_directory_admits_its_user() {
+fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
@@ -118,7 +118,7 @@ async fn register(access: &Access, name: &str) -> String {
 }
 
 #[test]
-fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
+fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
     run(async {
         let (directory, issuer) = (tempfile::tempdir().unwrap(), free_address(None));
         let _provider = oidc::start(issuer.port(), &directory.path().join("log")).await;
@@ -129,8 +129,8 @@ fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
         );
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
         let (access, http) = (&cluster.access, reqwest::Client::builder().no_proxy().build().unwrap());
-        let sign_on = async |name: &str, at_provider: &str| {
-            let minted = http.get(format!("http://{issuer}/mint?user={at_provider}&jwt={{}}")).send().await.unwrap();
+        let sign_on = async |name: &str, provider_username: &str| {
+            let minted = http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
             login_outcome(&bearer(access, name, &minted.text().await.unwrap())).await
         };
         assert!(register(access, "chief").await.contains("type='result'"));
@@ -139,9 +139,9 @@ fn single_sign_on_shares_no_account_with_a_stranger_and_gets_no_stored_role() {
             access.add_user(&address(name)).await;
         }
         ctl(access, &format!("role grant {} administrator", address("admin"))).await;
-        for (name, at_provider) in [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
+        for (name, provider_username) in [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
         {
-            assert_eq!(sign_on(name, at_provider).await, "not-authorized", "{at_provider}");
+            assert_eq!(sign_on(name, provider_username).await, "not-authorized", "{provider_username}");
         }
 
         let mut stranger = Player::online("stranger", user_config(access, "chief", PASSWORD)).await;

@@ -66,7 +66,7 @@ fn a_certificate_logs_in_only_as_an_address_that_the_ca_has_certified() {
 }
 
 #[test]
-fn guests_chat_locally_and_leave_nothing_behind() {
+fn guests_chat_only_locally_and_their_accounts_are_removed_at_logout() {
     run(async {
         let guests = "guests.vesta.example";
         let options =

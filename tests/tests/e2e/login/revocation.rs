@@ -6,7 +6,7 @@ use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single
 use vesta_tests::player::Player;
 use vesta_tests::run;
 
-use super::fast::with_password;
+use super::fast::authenticate_with_password;
 use super::{assert_closed_with, ctl_json, open_tls_stream, to_xml, user_agent, user_config};
 use crate::fixtures::address;
 use crate::plugins::ctl;
@@ -35,7 +35,7 @@ async fn assert_revoked_streams_cannot_bind(access: &Access) {
         &["user remove ANN", "user add ANN"],
         &["user lock ANN"],
     ] {
-        let mut streams = [unbound_stream(access).await, with_password(access, "").await.0];
+        let mut streams = [unbound_stream(access).await, authenticate_with_password(access, "").await.0];
         for command in commands {
             access
                 .ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
@@ -47,7 +47,7 @@ async fn assert_revoked_streams_cannot_bind(access: &Access) {
         }
     }
     ctl(access, &format!("user unlock {ANN}")).await;
-    let (mut revoked, _) = with_password(access, "").await;
+    let (mut revoked, _) = authenticate_with_password(access, "").await;
     let device = ctl_json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
     ctl(access, &format!("user revoke {ANN} {}", device.as_str().expect("an id"))).await;
     revoked.send(BIND).await;
@@ -101,7 +101,7 @@ fn device_revocation_and_password_change_remove_push_registrations() {
             ann.close_stream().await;
         };
         // Notifications are sent in registration order, so the first one proves that no older registration remains.
-        let mut first_notified = async |expected: &str| {
+        let mut assert_first_notified = async |expected: &str| {
             pusher.send(&format!("<message to='{ANN}' type='chat'><body>wake up</body></message>")).await;
             let notification = to_xml(&pusher.wait_for("a notification", |it| to_xml(it).contains("<publish")).await);
             assert!(notification.contains(&format!("node='{expected}'")), "{notification}");
@@ -110,15 +110,15 @@ fn device_revocation_and_password_change_remove_push_registrations() {
         let device = ctl_json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
         enable("kept").await;
         ctl(access, &format!("user revoke {ANN} {}", device.as_str().unwrap())).await;
-        first_notified("kept").await;
+        assert_first_notified("kept").await;
         access.ctl_with_retry(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
         enable("new").await;
-        first_notified("new").await;
+        assert_first_notified("new").await;
     });
 }
 
 #[test]
-fn a_registration_without_an_address_is_for_the_host_of_its_stream() {
+fn registration_without_a_to_attribute_uses_the_streams_host() {
     run(async {
         let options = Options {
             hosts: vec!["other.vesta.example".into()],

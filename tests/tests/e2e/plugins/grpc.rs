@@ -53,7 +53,7 @@ fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
 }
 
 #[test]
-fn events_wait_for_a_plug_in_that_is_not_attached_yet() {
+fn events_are_queued_until_the_plug_in_connects() {
     run(async {
         let (single, listen) = (Single::start().await, free_address(None).to_string());
         ctl(&single.access, &format!("plugin add probe http://{listen} --events login")).await;

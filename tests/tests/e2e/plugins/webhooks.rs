@@ -66,7 +66,7 @@ fn events_survive_a_crash_in_postgresql() {
 }
 
 #[test]
-fn private_addresses_are_refused_by_number_and_by_name() {
+fn private_addresses_are_refused_as_ip_literals_and_as_host_names() {
     run(async {
         let (single, listener) = (Single::start().await, std::net::TcpListener::bind("127.0.0.1:0").unwrap());
         let port = listener.local_addr().unwrap().port();

@@ -18,8 +18,8 @@ use vesta_tests::{postgres, run};
 #[derive(Clone, Copy, PartialEq)]
 struct Release(&'static str);
 
-const FIRST: Release = Release("00025e8");
-const SECOND: Release = Release("9ea2409");
+const FIRST_RELEASE: Release = Release("00025e8");
+const SECOND_RELEASE: Release = Release("9ea2409");
 
 impl Release {
     fn file(self, name: &str) -> PathBuf {
@@ -46,7 +46,7 @@ impl Release {
         let (base, data_archive) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
         // The harness sets this key by its original name, which every release accepts.
         let base = base.replace("\ndrain_timeout =", "\ndrain =");
-        let overrides = if self == FIRST { "" } else { administration::SETTINGS }.into();
+        let overrides = if self == FIRST_RELEASE { "" } else { administration::SETTINGS }.into();
         Options { base, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 
@@ -58,13 +58,13 @@ impl Release {
     /// Reads back all durable data. `router` serves the console.
     async fn verify_stored_data(self, access: &Access, router: &Process, ids: &str) {
         run_with_bindings(&self.transcript("read"), access, self.client_ids(ids)).await;
-        if self != FIRST {
+        if self != FIRST_RELEASE {
             administration::verify_data(access, router, &self.host(), &self.client_ids(ids)).await;
             run_with_bindings(&self.transcript("read_features"), access, self.client_ids(ids)).await;
         }
     }
 
-    async fn open_postgres(self) {
+    async fn verify_postgres_data(self) {
         let (database, mut psql) = (postgres::create_database().await, Command::new("psql"));
         run_to_success(
             psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
@@ -78,12 +78,12 @@ impl Release {
 }
 
 #[test]
-fn sqlite_data_backups_and_default_configurations_of_the_releases_open() {
+fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
     run(async {
-        for (release, data) in [(FIRST, "sqlite.tar.gz"), (SECOND, "sqlite.tar.gz"), (SECOND, "backup.tar.gz")] {
+        for (release, data) in [(FIRST_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "backup.tar.gz")] {
             let mut single = Single::start_with(&release.options(Some(data))).await;
             release.verify_stored_data(&single.access, &single.process, "sqlite-ids.json").await;
-            if release != FIRST {
+            if release != FIRST_RELEASE {
                 administration::download(&mut single.process, &release.client_ids("sqlite-ids.json")).await;
             }
         }
@@ -91,27 +91,27 @@ fn sqlite_data_backups_and_default_configurations_of_the_releases_open() {
 }
 
 #[test]
-fn postgres_and_raft_data_of_the_releases_open() {
+fn server_reads_postgres_and_raft_data_of_past_releases() {
     run(async {
-        FIRST.open_postgres().await;
-        SECOND.open_postgres().await;
+        FIRST_RELEASE.verify_postgres_data().await;
+        SECOND_RELEASE.verify_postgres_data().await;
     });
 }
 
 #[test]
 fn an_export_of_the_release_is_imported() {
     run(async {
-        let mut single = Single::start_with(&SECOND.options(None)).await;
+        let mut single = Single::start_with(&SECOND_RELEASE.options(None)).await;
         assert!(single.process.terminate().await.success());
         let paths = [
-            SECOND.file("export.xml"),
+            SECOND_RELEASE.file("export.xml"),
             single.access.admin_data_directory.clone(),
             single.directory().join("vesta.toml"),
         ];
         let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
         vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
         single.restart().await;
-        run_with_bindings(&SECOND.transcript("read_features"), &single.access, SECOND.client_ids("sqlite-ids.json"))
+        run_with_bindings(&SECOND_RELEASE.transcript("read_features"), &single.access, SECOND_RELEASE.client_ids("sqlite-ids.json"))
             .await;
     });
 }

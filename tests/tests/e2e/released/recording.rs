@@ -9,9 +9,9 @@ use vesta_tests::process::vesta;
 use vesta_tests::transcript::{Bindings, run_transcript, run_with_bindings};
 use vesta_tests::{http, postgres, run, until};
 
-use super::{Release, SECOND, administration, run_to_success};
+use super::{Release, SECOND_RELEASE, administration, run_to_success};
 
-const RELEASE: Release = SECOND;
+const RELEASE: Release = SECOND_RELEASE;
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
 const ENTRIES_FOR_A_SNAPSHOT: usize = 1_100;
 

@@ -12,12 +12,12 @@ use super::{listener_address, options};
 
 fn start(program: &str, arguments: &str, directory: &Path) -> Process {
     let environment = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")];
-    let place = ProcessOptions {
+    let process_options = ProcessOptions {
         environment: environment.map(|(name, value)| (name.into(), value.into())).into(),
         ..ProcessOptions::default()
     };
     let (arguments, log): (Vec<_>, _) = (arguments.split(' ').collect(), directory.join(format!("{program}.log")));
-    Process::start_program(program, &system_program(program), &arguments, &log, &place)
+    Process::start_program(program, &system_program(program), &arguments, &log, &process_options)
 }
 
 fn client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> reqwest::Client {
@@ -25,7 +25,7 @@ fn client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> reqwes
 }
 
 #[test]
-fn one_manager_orders_and_all_use_the_certificate() {
+fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
     run(async {
         let temporary = tempfile::tempdir().unwrap();
         let directory = temporary.path();

@@ -21,13 +21,13 @@ async fn post(manager: SocketAddr, request: String) -> Element {
     Element::parse(&response.bytes().await.expect("a body")).expect("an XML document")
 }
 
-fn wrap(attributes: &str, payload: &str) -> String {
+fn bosh_body(attributes: &str, payload: &str) -> String {
     format!("<body xmlns='{}' xmlns:xmpp='{}' {attributes}>{payload}</body>", ns::HTTP_BIND, ns::XBOSH)
 }
 
 impl Client {
     async fn log_in(managers: Vec<SocketAddr>) -> Self {
-        let created = post(managers[0], wrap(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
+        let created = post(managers[0], bosh_body(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
         assert!(created.child(ns::STREAM, "features").is_some(), "{created:?}");
         let mut client = Self { managers, sid: created.attribute("sid").expect("a session").into(), rid: 100 };
         assert!(client.send("", &auth()).await.child(ns::SASL, "success").is_some());
@@ -45,7 +45,7 @@ impl Client {
 
     fn send(&mut self, attributes: &str, payload: &str) -> impl Future<Output = Element> + use<> {
         self.rid += 1;
-        let request = wrap(&format!("sid='{}' rid='{}' {attributes}", self.sid, self.rid), payload);
+        let request = bosh_body(&format!("sid='{}' rid='{}' {attributes}", self.sid, self.rid), payload);
         post(self.managers[self.rid % self.managers.len()], request)
     }
 }
@@ -119,12 +119,12 @@ fn bad_requests_get_their_terminal_conditions() {
         server.access.add_user(&format!("romeo@{DOMAIN}")).await;
         for (request, condition) in [
             ("not XML".to_owned(), "bad-request"),
-            (wrap("to='vesta.example'", ""), "bad-request"),
-            (wrap("rid='1'", ""), "improper-addressing"),
-            (wrap("rid='1' to='other.example'", ""), "host-unknown"),
-            (wrap("rid='1' sid='unknown'", ""), "item-not-found"),
-            (wrap(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
-            (wrap("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
+            (bosh_body("to='vesta.example'", ""), "bad-request"),
+            (bosh_body("rid='1'", ""), "improper-addressing"),
+            (bosh_body("rid='1' to='other.example'", ""), "host-unknown"),
+            (bosh_body("rid='1' sid='unknown'", ""), "item-not-found"),
+            (bosh_body(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
+            (bosh_body("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
         ] {
             assert_eq!(post(http, request).await.attribute("condition"), Some(condition));
         }
@@ -185,7 +185,7 @@ fn request_is_processed_although_its_connection_closes_immediately() {
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let Client { managers, sid, rid } = Client::log_in(managers).await;
         for rid in rid + 1..rid + 21 {
-            let xml = wrap(&format!("sid='{sid}' rid='{rid}'"), &chat("juliet", &rid.to_string()));
+            let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat("juliet", &rid.to_string()));
             let request =
                 format!("POST /http-bind HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n\r\n{xml}", xml.len());
             let connection = std::net::TcpStream::connect(managers[rid % managers.len()]);

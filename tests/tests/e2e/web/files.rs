@@ -20,7 +20,7 @@ struct Slot {
     get: String,
 }
 
-async fn slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
+async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
     let request =
         format!("<request xmlns='{}' filename='{name}' size='{size}' content-type='{media_type}'/>", ns::HTTP_UPLOAD);
     let response = user.send_iq(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
@@ -50,12 +50,12 @@ fn count_files(directory: &Path) -> usize {
 }
 
 #[test]
-fn only_the_announced_upload_is_accepted_and_no_browser_can_run_it() {
+fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
     run(async {
         let mut server = Single::start_with(&options("")).await;
         let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
-        let Slot { put: path, get: link } = slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
+        let Slot { put: path, get: link } = request_slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
         assert_eq!(get(web, &link, None).await.status(), 404);
         for altered in [link.clone(), format!("{link}?{}", "0".repeat(32)), path.replace(".png", ".html")] {
             assert_eq!(put(web, &altered, b"0123456789").await, 403, "{altered}");
@@ -86,7 +86,7 @@ fn only_the_announced_upload_is_accepted_and_no_browser_can_run_it() {
         for (name, media_type) in
             [("a.html", "text/html"), ("a.svg", "image/svg+xml"), ("a.png", "image/png, text/html")]
         {
-            let slot = slot(&mut romeo, name, 8, media_type).await;
+            let slot = request_slot(&mut romeo, name, 8, media_type).await;
             assert_eq!(put(web, &slot.put, b"<script>").await, 201);
             let file = get(web, &slot.get, None).await;
             let header = |name: &str| file.headers()[name].to_str().unwrap();
@@ -107,7 +107,7 @@ fn slots_and_files_expire() {
         let mut server = Single::start_with(&options(settings)).await;
         let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
-        let (unused, used) = (slot(&mut romeo, "a", 1, "a/b").await, slot(&mut romeo, "b", 1, "a/b").await);
+        let (unused, used) = (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
         assert_eq!(put(web, &used.put, b"1").await, 201);
         server.process.wait_for_log("deleted expired files").await;
         assert_eq!(count_files(&server.access.admin_data_directory.join("files")), 0);
@@ -131,7 +131,7 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
         assert_eq!(client.get(url("/")).send().await.unwrap().version(), reqwest::Version::HTTP_2);
         let mut uploads = Vec::new();
         for _ in 0..24 {
-            uploads.push(client.put(url(&slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send());
+            uploads.push(client.put(url(&request_slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send());
         }
         for response in futures_util::future::join_all(uploads).await {
             assert_eq!(response.unwrap().status(), 201);
@@ -145,7 +145,7 @@ fn memory_does_not_grow_with_the_size_of_a_file() {
         const SIZE: usize = 100 << 20;
         let mut server = Single::start_with(&options("")).await;
         let web = listener_address(&mut server.process, "http").await;
-        let slot = slot(&mut online(&server.access, "romeo").await, "large", SIZE, "a/b").await;
+        let slot = request_slot(&mut online(&server.access, "romeo").await, "large", SIZE, "a/b").await;
         let (before, mut peak) = (server.process.anonymous_bytes(), 0);
         let mut upload = RawConnection::connect(web).await;
         upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {SIZE}\r\n\r\n", slot.put)).await;
@@ -217,7 +217,7 @@ fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
         let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let (mut romeo, mut juliet) = (online(&cluster.access, "romeo").await, online(&cluster.access, "juliet").await);
         let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
-        let (large, small) = (slot(&mut romeo, "a", bytes.len(), "a/b").await, slot(&mut juliet, "b", 1, "a/b").await);
+        let (large, small) = (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
         assert_eq!([put(first, &large.put, &bytes).await, put(second, &small.put, b"1").await], [201, 201]);
         assert_eq!(put(first, &small.put, b"2").await, 409);
         assert!(get(second, &large.get, None).await.bytes().await.unwrap() == bytes);

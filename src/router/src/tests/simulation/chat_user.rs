@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use vesta_tests::ledger::history::Event;
-use vesta_tests::ledger::line::Line;
+use vesta_tests::ledger::test_message::TestMessage;
 use vesta_xmpp::{Element, Envelope, Flags, MessageType, PresenceType, StanzaType, ns};
 
 use super::client::{Client, ClientEvent};
@@ -39,9 +39,9 @@ fn is_archive_result(stanza: &Envelope) -> bool {
 }
 
 /// Parses a message's body as a `Line`. Fails if the body is not one.
-pub(super) fn parse_line(stanza: &Envelope) -> Result<Line, String> {
+pub(super) fn parse_line(stanza: &Envelope) -> Result<TestMessage, String> {
     let body = stanza.to_element().ok().and_then(|it| it.child(ns::CLIENT, "body").map(Element::text));
-    Line::from_text(RUN_NAME, &body.unwrap_or_default())
+    TestMessage::from_text(RUN_NAME, &body.unwrap_or_default())
 }
 
 fn received_event(stanza: &Envelope) -> Event {
@@ -113,7 +113,7 @@ impl ChatUser {
     pub(super) fn send_message(&mut self, to: u32) {
         let sequence = self.last_sequence_by_recipient.entry(to).or_insert(0);
         *sequence += 1;
-        let line = Line { from: self.number, to, sequence: *sequence };
+        let line = TestMessage { from: self.number, to, sequence: *sequence };
         self.record(Event::Sent(line));
         let (kind, to) = match rooms::room_jid(to) {
             Some(room) => (MessageType::Groupchat, room),
@@ -135,7 +135,7 @@ impl ChatUser {
         let from = stanza.from.as_ref().and_then(|from| account_number_of(from.as_str()));
         match stanza.kind {
             StanzaType::Message(MessageType::Error) => {
-                let line = stanza.id.as_deref().and_then(Line::from_id).expect("an error's id names a sent message");
+                let line = stanza.id.as_deref().and_then(TestMessage::from_id).expect("an error's id names a sent message");
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.record(Event::Bounced(line));
             }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use vesta_engine::Store;
 use vesta_engine::message_store::MessageEntry;
 use vesta_engine::module::Module;
-use vesta_tests::ledger::history::Row;
+use vesta_tests::ledger::history::ArchivedMessage;
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::bugs::Bug;
@@ -151,10 +151,10 @@ impl<P: SimulatedUser> Harness<P> {
     }
 
     /// The messages in an archive.
-    pub(super) fn archive(&self, of: &BareJid) -> Vec<Row> {
+    pub(super) fn archive(&self, of: &BareJid) -> Vec<ArchivedMessage> {
         let row = |entry: MessageEntry| {
             let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
-            Row { id: entry.id.to_string(), line: chat_user::parse_line(&stanza) }
+            ArchivedMessage { id: entry.id.to_string(), test_message: chat_user::parse_line(&stanza) }
         };
         self.world.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }

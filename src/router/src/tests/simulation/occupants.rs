@@ -29,7 +29,7 @@ pub(super) fn is_last_message_refused(events: &[Event], room: u32) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use vesta_tests::ledger::line::Line;
+    use vesta_tests::ledger::test_message::TestMessage;
 
     use super::*;
 
@@ -43,7 +43,7 @@ mod tests {
 
     #[test]
     fn occupant_counts_as_removed_if_its_last_message_is_refused() {
-        let line = |to, sequence| Line { from: 1, to, sequence };
+        let line = |to, sequence| TestMessage { from: 1, to, sequence };
         let events = [Event::Sent(line(7, 1)), Event::Bounced(line(7, 1)), Event::Sent(line(7, 2))];
         assert!(!is_last_message_refused(&events, 7), "only the last message counts");
         assert!(is_last_message_refused(&events[..2], 7) && !is_last_message_refused(&events[..2], 8));

@@ -13,8 +13,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_modules::xep0045_muc;
 use vesta_tests::ledger::check::{Rule, check};
-use vesta_tests::ledger::history::{Account, Event, History, Row};
-use vesta_tests::ledger::line::Line;
+use vesta_tests::ledger::history::{Account, Event, History, ArchivedMessage};
+use vesta_tests::ledger::test_message::TestMessage;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::bugs::Bug;
@@ -197,9 +197,9 @@ fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
 }
 
 /// Returns a room's rule violations as seen by one occupant.
-fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &[Row]) -> Vec<RuleViolation> {
+fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &[ArchivedMessage]) -> Vec<RuleViolation> {
     let seen = messages_received_in_room(occupant, room);
-    let received: Vec<Line> =
+    let received: Vec<TestMessage> =
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
     let events = users.iter().flat_map(|it| it.events.iter().cloned());
     let mut violations = check(&History::for_room(room, events, seen, archive));

@@ -2,7 +2,7 @@
 
 /// A test message, identified by its sender, recipient and sequence number. Accounts are identified by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Line {
+pub struct TestMessage {
     /// The sender.
     pub from: u32,
     /// The recipient.
@@ -14,7 +14,7 @@ pub struct Line {
 /// Text that is easily corrupted: markup, and characters of two to four bytes.
 const FILLER: &str = "<&'\">]]> ü☾🜂 ";
 
-impl Line {
+impl TestMessage {
     /// The id of the stanza.
     pub fn id(self) -> String {
         let Self { from, to, sequence } = self;
@@ -24,8 +24,8 @@ impl Line {
     /// Parses a stanza id. Returns `None` if it is not the id of a test message.
     pub fn from_id(id: &str) -> Option<Self> {
         let mut numbers = id.split('-').map(|number| number.parse().ok());
-        let line = Self { from: numbers.next()??, to: numbers.next()??, sequence: numbers.next()?? };
-        (line.id() == id).then_some(line)
+        let test_message = Self { from: numbers.next()??, to: numbers.next()??, sequence: numbers.next()?? };
+        (test_message.id() == id).then_some(test_message)
     }
 
     /// The message's body. It is derived from the fields, so any alteration can be detected.
@@ -39,8 +39,8 @@ impl Line {
     /// # Errors
     /// Returns the text if it is not an unaltered test message of this run.
     pub fn from_text(run_id: &str, text: &str) -> Result<Self, String> {
-        let line = text.split(' ').nth(2).and_then(Self::from_id);
-        line.filter(|line| line.text(run_id) == text).ok_or_else(|| text.to_owned())
+        let test_message = text.split(' ').nth(2).and_then(Self::from_id);
+        test_message.filter(|test_message| test_message.text(run_id) == text).ok_or_else(|| text.to_owned())
     }
 }
 
@@ -50,16 +50,16 @@ mod tests {
 
     #[test]
     fn ledger_message_round_trips_and_alterations_are_detected() {
-        let line = Line { from: 1, to: 2, sequence: 30 };
-        let text = line.text("run");
-        assert_eq!(Line::from_text("run", &text), Ok(line));
-        assert_eq!(Line::from_id(&line.id()), Some(line));
+        let test_message = TestMessage { from: 1, to: 2, sequence: 30 };
+        let text = test_message.text("run");
+        assert_eq!(TestMessage::from_text("run", &text), Ok(test_message));
+        assert_eq!(TestMessage::from_id(&test_message.id()), Some(test_message));
         for altered in
             [text.replace("30", "31"), text.replace('☾', "?"), text.clone() + " ", text.replace("run", "nur")]
         {
-            assert_eq!(Line::from_text("run", &altered), Err(altered));
+            assert_eq!(TestMessage::from_text("run", &altered), Err(altered));
         }
-        assert_eq!(Line::from_id("1-2"), None);
-        assert_eq!(Line::from_id("1-2-03"), None);
+        assert_eq!(TestMessage::from_id("1-2"), None);
+        assert_eq!(TestMessage::from_id("1-2-03"), None);
     }
 }
