@@ -128,7 +128,10 @@ mod tests {
         let ends = async {
             let connect = |side, pair| async move {
                 let mut connection = TcpStream::connect(address).await.expect("the relay listens");
-                connection.write_all(Hello { pair, side }.to_string().as_bytes()).await.expect("the hello line is sent");
+                connection
+                    .write_all(Hello { pair, side }.to_string().as_bytes())
+                    .await
+                    .expect("the hello line is sent");
                 connection
             };
             let _unpaired = connect(Side::A, 8).await;

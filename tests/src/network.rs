@@ -276,7 +276,8 @@ while True:
             let host = network.add_host("one");
             let _echo = Echo::start_on(&host);
             let address = (host.address, 7);
-            let mut connection = until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;
+            let mut connection =
+                until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;
             let mut echo = async |length: usize| {
                 connection.write_all(&vec![7; length]).await.expect("the connection is open");
                 connection.read_exact(&mut vec![0; length]).await.expect("the connection is open");

@@ -68,7 +68,9 @@ impl Receiver {
         let routes = axum::Router::new().fallback(post).with_state(store.clone());
         tasks.spawn(async { axum::serve(http_listener, routes).await.expect("the receiver runs") });
         let server = Server::builder().add_service(TraceServiceServer::new(store.clone()));
-        tasks.spawn(async { server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("the receiver runs") });
+        tasks.spawn(async {
+            server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("the receiver runs")
+        });
         Self { http, grpc, store, _tasks: tasks }
     }
 

@@ -94,7 +94,9 @@ impl Scenario for Archive {
 
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         if self.archived_messages < (self.pages * POSITION_NAMES.len()) as u64 * u64::from(self.page_messages) {
-            return Err(Error::Usage("the archive has too few messages to read that many pages at each position".into()));
+            return Err(Error::Usage(
+                "the archive has too few messages to read that many pages at each position".into(),
+            ));
         }
         let (target, accounts) = self.common.load()?;
         let (pair_accounts, progress) =
@@ -110,7 +112,8 @@ impl Scenario for Archive {
         recorder.begin();
         progress
             .begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
-        for_each(archives, concurrency, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress)).await?;
+        for_each(archives, concurrency, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress))
+            .await?;
         worker.wait_at(Barrier::End).await?;
         Ok(recorder.take_tally())
     }
@@ -201,7 +204,10 @@ impl Archive {
                         Some(last) if page.messages == self.page_messages => Position::After(last),
                         _ => {
                             let got = format!("a page of {}", page.messages);
-                            return Err(Error::Unexpected { expected: "a page with the requested number of messages", got });
+                            return Err(Error::Unexpected {
+                                expected: "a page with the requested number of messages",
+                                got,
+                            });
                         }
                     };
                 }
@@ -216,8 +222,9 @@ impl ArchiveIndex {
     fn start_positions(&self, read_count: u64) -> [Position; 3] {
         let end = self.messages.saturating_sub(read_count);
         let last_page_start_up_to = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
-        [0, end / 2, end]
-            .map(|offset_max| last_page_start_up_to(offset_max).map_or(Position::First, |(_, position)| position.clone()))
+        [0, end / 2, end].map(|offset_max| {
+            last_page_start_up_to(offset_max).map_or(Position::First, |(_, position)| position.clone())
+        })
     }
 }
 

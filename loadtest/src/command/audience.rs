@@ -151,7 +151,8 @@ impl Participant {
             return Err(vesta_client::Error::Closed.into());
         }
         let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
-        let (speaker_count, sequence_trackers, arrival_hash) = (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_hash);
+        let (speaker_count, sequence_trackers, arrival_hash) =
+            (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_hash);
         self.reader.scan(bytes, |probe| {
             let order = sequence_trackers.entry(probe.number % speaker_count).or_default();
             probe.number.hash(arrival_hash);

@@ -151,7 +151,8 @@ impl Chat {
         let mut tasks = JoinSet::new();
         for (number, (streams, waker)) in streams.into_iter().zip(&wakers).enumerate() {
             let writer = ProbeWriter::messages(&streams.to, self.size);
-            let pacing = schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
+            let pacing =
+                schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
             let pair = Pair::new(streams.sender, streams.receiver, writer, pacing, waker.clone(), &shared);
             tasks.spawn(if self.acknowledge { pair.with_acks() } else { pair }.run());
         }
@@ -215,7 +216,9 @@ impl Chat {
         pair_accounts: &[Account],
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<PairStreams, Error> {
-        let [sender_account, receiver_account] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
+        let [sender_account, receiver_account] = pair_accounts else {
+            return Err(Error::Usage("a pair needs two accounts".into()));
+        };
         let mechanism = self.common.mechanism;
         let (mut sender, _) = log_in(target, sender_account, mechanism, "chat").await?;
         let (target, receiver_account) = match remote {

@@ -165,8 +165,11 @@ mod tests {
 
     /// Runs a scenario against a bare relay and returns its report.
     fn run_against_relay(arguments: &[&str]) -> serde_json::Value {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("the runtime starts");
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .expect("the runtime starts");
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
         let address = listener.local_addr().expect("the listener is bound").to_string();
         runtime.spawn(relay::serve(listener));

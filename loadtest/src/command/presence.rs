@@ -173,7 +173,9 @@ impl Member {
     }
 
     fn add_to(&self, tally: &mut Tally) {
-        for (_, order) in self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position) {
+        for (_, order) in
+            self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position)
+        {
             tally.add("lost", order.lost(self.rounds));
             tally.add("doubled", order.duplicates);
             tally.add("overtaken", order.reordered);

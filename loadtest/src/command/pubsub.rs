@@ -65,7 +65,10 @@ impl Scenario for Pubsub {
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let ((target, accounts), size) = (self.common.load()?, self.subscribers.get());
         if self.nodes.saturating_mul(size) > accounts.len() {
-            return Err(Error::Usage(format!("{} nodes with {size} subscribers each need one account per subscriber", self.nodes)));
+            return Err(Error::Usage(format!(
+                "{} nodes with {size} subscribers each need one account per subscriber",
+                self.nodes
+            )));
         }
         let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
         let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;

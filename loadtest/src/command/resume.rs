@@ -193,7 +193,9 @@ impl ResumeContext {
 async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
     let mut stanzas = 0;
     loop {
-        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("the echo of the session's presence"))??;
+        let item = timeout(READ_TIMEOUT, stream.next())
+            .await
+            .map_err(|_| Error::TimedOut("the echo of the session's presence"))??;
         match item {
             Item::Stanza(stanza) => {
                 stanzas += 1;

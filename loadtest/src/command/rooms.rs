@@ -77,7 +77,10 @@ impl Scenario for Rooms {
     async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         if self.rooms * self.occupants > accounts.len() || self.occupants == 0 {
-            return Err(Error::Usage(format!("{} rooms with {} occupants each need one account per occupant", self.rooms, self.occupants)));
+            return Err(Error::Usage(format!(
+                "{} rooms with {} occupants each need one account per occupant",
+                self.rooms, self.occupants
+            )));
         }
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
         worker.wait_at(Barrier::Start).await?;

@@ -169,6 +169,9 @@ pub mod tests {
     #[test]
     fn invalid_run_is_rejected_with_its_line_number() {
         assert!(parse_all("{\"scenario\":\"idle\"}\n\n[1]").expect_err("a list").starts_with("line 3: "));
-        assert_eq!(parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"), "line 1: the scenario field is missing");
+        assert_eq!(
+            parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"),
+            "line 1: the scenario field is missing"
+        );
     }
 }

@@ -15,12 +15,16 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (client, mut events) = Client::connect(config).await?;
     client.set_available().await?;
     while let Some(event) = events.recv().await {
-        // Sending fails while the client has no session, so the error must not end the bot.
-        if let ClientEvent::Message(message) = event
-            && let Some(body) = &message.body
-            && let Err(error) = client.send(message.answer(body)).await
-        {
-            eprintln!("cannot answer {}: {error}", message.from);
+        match event {
+            ClientEvent::Message(message) => {
+                let Some(body) = &message.body else { continue };
+                // Sending fails between two sessions, and the bot must keep running.
+                if let Err(error) = client.send(message.answer(body)).await {
+                    eprintln!("cannot answer {}: {error}", message.from);
+                }
+            }
+            ClientEvent::Ended { reason, .. } => return Err(reason.into()),
+            _ => {}
         }
     }
     Err("the client has ended".into())

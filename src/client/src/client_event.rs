@@ -2,7 +2,7 @@
 
 use vesta_xmpp::payload::carbon::Direction;
 use vesta_xmpp::payload::roster::Item;
-use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
+use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, StanzaError};
 
 use crate::message::Message;
 use crate::{Error, Event, Events, IqRequest, MucEvent, Presence};
@@ -15,7 +15,23 @@ pub enum ClientEvent {
     Message(Box<Message>),
     /// Another program's [automatic answer](Message::answer). Answering it could start an endless loop.
     AutomaticAnswer(Box<Message>),
-    /// A message that [`Message::parse`] does not accept: an error, or a message without a sender.
+    /// A sent message could not be delivered.
+    #[non_exhaustive]
+    MessageError {
+        /// The error.
+        error: StanzaError,
+        /// The error stanza. It has the sent message's id, and comes from that message's recipient.
+        stanza: Envelope,
+    },
+    /// A carbon whose message [`Message::parse`] does not accept, such as an error.
+    #[non_exhaustive]
+    OtherCarbon {
+        /// Whether the message was sent or received.
+        direction: Direction,
+        /// The copied message.
+        stanza: Envelope,
+    },
+    /// A message without a sender, or an error message without a valid `<error/>`.
     OtherMessage(Envelope),
     /// Another resource of the account has sent or received a message ([`Client::enable_carbons`](crate::Client::enable_carbons)).
     #[non_exhaustive]
@@ -86,14 +102,17 @@ impl From<Event> for ClientEvent {
             Event::Message(stanza) => match Message::parse(&stanza) {
                 Some(message) if message.is_automatic => Self::AutomaticAnswer(message.into()),
                 Some(message) => Self::Message(message.into()),
-                None => Self::OtherMessage(stanza),
+                None => match crate::stanza::error(&stanza) {
+                    Some(error) => Self::MessageError { error, stanza },
+                    None => Self::OtherMessage(stanza),
+                },
             },
             Event::Carbon { direction, message: stanza, stamp } => match Message::parse(&stanza) {
                 Some(message) => {
                     let delayed_at = stamp.or(message.delayed_at);
                     Self::Carbon { direction, message: Message { delayed_at, ..message }.into() }
                 }
-                None => Self::OtherMessage(stanza),
+                None => Self::OtherCarbon { direction, stanza },
             },
             Event::Delivered { id, from } => Self::Delivered { id, from },
             Event::Presence(stanza) => Self::Presence(Presence::new(stanza).into()),

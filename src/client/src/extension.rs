@@ -191,8 +191,9 @@ impl<T: Send + 'static> Subscription<T> {
     ) -> Self {
         Self::with_echo_flag(
             client,
-            observe
-                .map(|observe| move |stanza: &Envelope, _: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)),
+            observe.map(|observe| {
+                move |stanza: &Envelope, _: bool, subscription: &SubscriptionSender<T>| observe(stanza, subscription)
+            }),
             intercept,
         )
     }
@@ -208,7 +209,8 @@ impl<T: Send + 'static> Subscription<T> {
         let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed.clone()));
         let observe =
             observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
-        let intercept = intercept.map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &second))));
+        let intercept =
+            intercept.map(|intercept| Callback::Intercept(Arc::new(move |request| intercept(request, &second))));
         let unread = Callback::CountUnread(Arc::new(move || sender.max_capacity() - sender.capacity()));
         let callbacks = observe.into_iter().chain(intercept).chain([unread]);
         Self {

@@ -1,7 +1,7 @@
 //! An asynchronous XMPP client: STARTTLS or direct TLS, SCRAM with channel binding, session resumption, stanzas, requests, roster,
 //! presence, archives, carbons and receipts.
 //!
-//! A bot that echoes every message, including those sent while it was offline:
+//! A bot that echoes messages, including those sent while it was offline:
 //!
 //! ```no_run
 //! use vesta_client::{Client, ClientEvent, Config};
@@ -11,18 +11,23 @@
 //!     let (client, mut events) = Client::connect(Config::new("echo@example.com", "secret")?).await?;
 //!     client.set_available().await?;
 //!     while let Some(event) = events.recv().await {
-//!         if let ClientEvent::Message(message) = event
-//!             && let Some(body) = &message.body
-//!             && let Err(error) = client.send(message.answer(body)).await
-//!         {
-//!             eprintln!("cannot answer {}: {error}", message.from);
+//!         match event {
+//!             ClientEvent::Message(message) => {
+//!                 let Some(body) = &message.body else { continue };
+//!                 if let Err(error) = client.send(message.answer(body)).await {
+//!                     eprintln!("cannot answer {}: {error}", message.from);
+//!                 }
+//!             }
+//!             ClientEvent::Ended { reason, .. } => return Err(reason),
+//!             _ => {}
 //!         }
 //!     }
 //!     Ok(())
 //! }
 //! ```
 //!
-//! The client reconnects by itself, and restores its presence and its rooms.
+//! The client reconnects by itself, and restores its presence and its rooms. [`Client::send`] fails while it has no session. Another
+//! bot's answers arrive as [`ClientEvent::AutomaticAnswer`], so two such bots do not loop.
 //!
 //! | module | subject |
 //! |---|---|

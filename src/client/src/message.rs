@@ -26,7 +26,8 @@ const AUTOMATIC_NAMESPACE: &str = "urn:vesta:automatic";
 const OOB: &str = "jabber:x:oob";
 
 /// The disco features of the message extensions in this module, for [`Client::advertise`].
-pub const FEATURES: [&str; 6] = [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY_NAMESPACE, ns::REACTIONS, ns::RETRACTION];
+pub const FEATURES: [&str; 6] =
+    [ns::CHAT_STATES, ns::MARKERS, ns::CORRECTION, REPLY_NAMESPACE, ns::REACTIONS, ns::RETRACTION];
 
 /// The chat state of a conversation partner (XEP-0085).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +66,10 @@ pub struct Message {
     pub reference: Option<String>,
     /// The body, without fallback text such as a reply's quotation.
     pub body: Option<String>,
+    /// The subject.
+    pub subject: Option<String>,
+    /// The id of the conversation thread.
+    pub thread: Option<String>,
     /// The sender's chat state.
     pub state: Option<ChatState>,
     /// The message that the sender has read up to.
@@ -146,7 +151,9 @@ impl Message {
         let (from, element) = (stanza.from.clone().filter(|_| kind != MessageType::Error)?, stanza.to_element().ok()?);
         let id_of = |namespace, name| element.child(namespace, name)?.attribute("id").map(str::to_owned);
         let (id, retracts) = (stanza.id.as_deref().map(str::to_owned), id_of(ns::RETRACTION, "retract"));
-        let quotation = element.children().find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+        let quotation = element
+            .children()
+            .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
         let offset = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = offset("start").unwrap_or(0)..offset("end").unwrap_or(0);
         let body = element.child(ns::CLIENT, "body").filter(|_| retracts.is_none());
@@ -160,6 +167,8 @@ impl Message {
             body: body.map(|it| {
                 it.text().chars().enumerate().filter(|(at, _)| !quoted.contains(at)).map(|(_, it)| it).collect()
             }),
+            subject: element.child(ns::CLIENT, "subject").map(Element::text),
+            thread: element.child(ns::CLIENT, "thread").map(Element::text),
             state: STATES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
@@ -233,6 +242,8 @@ impl Client {
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use
     /// [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
-        Subscription::observing(self, |stanza, subscriber| Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it)))
+        Subscription::observing(self, |stanza, subscriber| {
+            Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it))
+        })
     }
 }

@@ -1,6 +1,6 @@
 //! The parsed form of a received presence stanza.
 
-use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaError, StanzaType, ns};
 
 use crate::stanza::Show;
 
@@ -18,6 +18,8 @@ pub struct Presence {
     pub status: Option<String>,
     /// The resource's priority. It is 0 if the presence has none, or an invalid one.
     pub priority: i8,
+    /// The error, if the type is `error`.
+    pub error: Option<StanzaError>,
     /// The whole stanza, for other extensions.
     pub stanza: Envelope,
 }
@@ -33,6 +35,7 @@ impl Presence {
             show: text("show").and_then(|name| shows.into_iter().find(|show| show.name() == name.trim())),
             status: text("status"),
             priority: text("priority").and_then(|priority| priority.trim().parse().ok()).unwrap_or(0),
+            error: crate::stanza::error(&stanza),
             stanza,
         }
     }

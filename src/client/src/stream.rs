@@ -84,7 +84,9 @@ impl SessionStart {
     fn into_established(self) -> Result<Established, Error> {
         match self {
             SessionStart::Bound(established, _) => Ok(established),
-            SessionStart::Resumed { .. } => Err(Failure::Protocol("the server resumed a stream without a resumption request").into()),
+            SessionStart::Resumed { .. } => {
+                Err(Failure::Protocol("the server resumed a stream without a resumption request").into())
+            }
         }
     }
 }

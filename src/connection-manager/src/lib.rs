@@ -46,7 +46,7 @@ pub use drain::DrainTiming;
 pub use manager::{Addresses, ConnectionManager, Handle, StartError};
 pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
-pub use random::set_source as repeat_chance;
+pub use random::set_source as set_random_source;
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;

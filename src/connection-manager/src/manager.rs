@@ -179,7 +179,8 @@ impl Handle {
             self.tasks.spawn(listener.run(self.web.clone(), self.accepting.clone()));
         }
         self.web.start();
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dial_requests(self.shared.clone())));
+        self.tasks
+            .spawn(self.stop.clone().run_until_cancelled_owned(crate::peers::serve_dial_requests(self.shared.clone())));
         if let Some(acme) = self.acme.clone() {
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(acme.run()));
         }

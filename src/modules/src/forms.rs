@@ -46,8 +46,9 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
         // Quote only the start of a malformed line: the rest may be a password, and the error goes to the audit log.
         let safe_prefix =
             || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
-        let (name, value) =
-            line.split_once('=').ok_or_else(|| invalid(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
+        let (name, value) = line
+            .split_once('=')
+            .ok_or_else(|| invalid(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields

@@ -180,8 +180,9 @@ impl UserSearch {
             let (name, values) =
                 (account.local().unwrap_or_default(), values.clone().map(|value| value.to_lowercase()));
             // The user name counts as a nickname.
-            let in_field =
-                |index: usize| values[index].contains(&terms[index]) || (FIELDS[index].0 == "nick" && name.contains(&terms[index]));
+            let in_field = |index: usize| {
+                values[index].contains(&terms[index]) || (FIELDS[index].0 == "nick" && name.contains(&terms[index]))
+            };
             (0..FIELDS.len()).all(in_field)
                 && (name.contains(&any_field_term) || values.iter().any(|value| value.contains(&any_field_term)))
         };
@@ -191,7 +192,8 @@ impl UserSearch {
             let page = context.store().accounts(&context.host.domain, after.as_ref(), 1_000).await?;
             let Some(last) = page.last() else { break };
             after = Some(last.account.clone());
-            let rows = page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&empty_values), row.account));
+            let rows =
+                page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&empty_values), row.account));
             found.extend(
                 rows.filter(|(values, account)| matches(account, values))
                     .map(|(values, account)| (account, values.clone())),

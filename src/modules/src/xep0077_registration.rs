@@ -127,10 +127,8 @@ impl IqHandler for OwnAccountHandler {
         match submitted.remove {
             true if self.0.enabled => remove(context).await,
             false if self.0.password_change => change_password(context, submitted).await,
-            _ => {
-                Err(StanzaError::new(Condition::NotAllowed)
-                    .with_text("On this server, only an administrator can make this change."))
-            }
+            _ => Err(StanzaError::new(Condition::NotAllowed)
+                .with_text("On this server, only an administrator can make this change.")),
         }
     }
 }

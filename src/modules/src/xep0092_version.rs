@@ -79,7 +79,8 @@ mod tests {
 
     use super::*;
 
-    const VERSION_REQUEST: &str = "<iq type='get' id='version_1' to='example.com'><query xmlns='jabber:iq:version'/></iq>";
+    const VERSION_REQUEST: &str =
+        "<iq type='get' id='version_1' to='example.com'><query xmlns='jabber:iq:version'/></iq>";
 
     /// §3, §5: the result has the name and version, and the operating system only if configured.
     #[test]

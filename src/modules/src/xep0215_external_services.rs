@@ -180,7 +180,9 @@ impl ExternalServices {
 impl IqHandler for ExternalServices {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if context.session.is_none() {
-            return Err(StanzaError::new(Condition::Forbidden).with_text("Only this domain's users may use these services."));
+            return Err(
+                StanzaError::new(Condition::Forbidden).with_text("Only this domain's users may use these services.")
+            );
         }
         let payload = request.payload()?;
         let criteria = if payload.name() == "services" {
@@ -188,9 +190,8 @@ impl IqHandler for ExternalServices {
         } else {
             payload.child(NAMESPACE, "service").filter(|it| it.attribute("host").is_some())
         };
-        let criteria = criteria.ok_or_else(|| {
-            StanzaError::new(Condition::BadRequest).with_text("Specify the service's host and type.")
-        })?;
+        let criteria = criteria
+            .ok_or_else(|| StanzaError::new(Condition::BadRequest).with_text("Specify the service's host and type."))?;
         let matches_criteria = |uri: &&ServiceUri| {
             let attributes = [
                 ("type", &uri.kind),

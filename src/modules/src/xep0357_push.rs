@@ -232,7 +232,9 @@ impl IqHandler for Push {
                     || (requested.target.node.is_some() && it.target != requested.target)
             });
         } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
-            return Err(StanzaError::new(Condition::PolicyViolation).with_text("The push registration is larger than 4 KiB."));
+            return Err(
+                StanzaError::new(Condition::PolicyViolation).with_text("The push registration is larger than 4 KiB.")
+            );
         } else if all.0.last().is_some_and(|it| it.to_element() == requested.to_element()) {
             if let Some(session) = context.session {
                 allow_hibernation(context, session, &all).await;
@@ -262,7 +264,8 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
     if all.0.is_empty() {
         return Ok(());
     }
-    let current_device = context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
+    let current_device =
+        context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
     let is_current_device = |it: &Registration| {
         current_device.as_ref().is_some_and(|(resource, device)| {
             *resource == it.resource && it.device.as_ref().is_none_or(|id| id == device)
@@ -329,7 +332,8 @@ impl Push {
             }
         };
         for registration in all.0.iter_mut().filter(|it| is_selected(it)) {
-            if registration.burst_count == 0 && context.after(TIMEOUT, self.notification_handler(registration)).is_err() {
+            if registration.burst_count == 0 && context.after(TIMEOUT, self.notification_handler(registration)).is_err()
+            {
                 context.count("push", "dropped", 1);
                 continue;
             }
@@ -350,7 +354,13 @@ impl Push {
         let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
         let is_sent = context.domain_kind(target.service.domain()).is_some()
             && context
-                .request(IqType::Set, target.service.clone(), &request, TIMEOUT, self.notification_handler(registration))
+                .request(
+                    IqType::Set,
+                    target.service.clone(),
+                    &request,
+                    TIMEOUT,
+                    self.notification_handler(registration),
+                )
                 .is_ok();
         context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
     }

@@ -128,7 +128,8 @@ fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&
 /// (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
     let old = before.and_then(|it| it.child(NATIVE, "extensions"));
-    let (kept, mut changed) = (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
+    let (kept, mut changed) =
+        (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
     changed.retain(|name, elements| name.0 != LEGACY && kept.get(name) != Some(&*elements));
     let translated = translate(conference, NATIVE);
     if let Some(before) = before.filter(|it| changed.is_empty() && translate(it, NATIVE) == translated) {

@@ -104,7 +104,9 @@ fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
             "The fields all and q cannot be combined.",
         ),
         (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
-        (false, false, _) => bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Fill in the field all or q."),
+        (false, false, _) => {
+            bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Fill in the field all or q.")
+        }
     }
 }
 

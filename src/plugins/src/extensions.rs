@@ -114,7 +114,8 @@ impl Extensions {
             let is_selected = is_direct
                 || (relayed_to.is_some() && rule.selector.matches_with_recipient(&stanza, relayed_to, &self.hub));
             let Some(matched) = is_selected.then(|| rule.matched_text(&stanza)).flatten() else { continue };
-            let (was_already_applied, recipient) = (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
+            let (was_already_applied, recipient) =
+                (is_direct && relayed_to.is_some(), relayed_to.or(stanza.to.as_ref()));
             let recipient = recipient.map_or("", |it| it.as_str());
             if !was_already_applied {
                 rule.record_match(&stanza, recipient, &matched, &self.hub);
@@ -259,7 +260,8 @@ impl Module for Extensions {
 #[async_trait]
 impl Hook<InboundSubscription> for Extensions {
     fn applies(&self, InboundSubscription { stanza }: &InboundSubscription) -> bool {
-        let mut deciding_rules = self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));
+        let mut deciding_rules =
+            self.rules.iter().filter(|it| matches!(it.rule.action, Action::AutoAccept | Action::Allow));
         deciding_rules.find(|it| it.matches(stanza, &self.hub)).is_some_and(|it| it.rule.action == Action::AutoAccept)
     }
 

@@ -6,7 +6,7 @@ use vesta_engine::Timestamp;
 
 /// The wall clock. It only provides human-readable timestamps, and correctness never depends on it.
 pub fn now() -> Timestamp {
-    Timestamp(rim::since_1970().as_millis() as u64)
+    Timestamp(source::since_1970().as_millis() as u64)
 }
 
 /// The monotonic clock, for deadlines. It is Tokio's clock, which tests can advance.
@@ -17,7 +17,7 @@ pub fn instant() -> Instant {
 /// Random bytes from the operating system's generator (T16).
 pub fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    rim::fill(&mut bytes);
+    source::fill(&mut bytes);
     bytes
 }
 
@@ -35,11 +35,11 @@ pub fn random_id() -> String {
 }
 
 #[cfg(test)]
-pub(crate) use rim::jump;
+pub(crate) use source::jump;
 
 /// The operating system's wall clock and random generator.
 #[cfg(not(test))]
-mod rim {
+mod source {
     use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
     use aws_lc_rs::rand;
@@ -57,7 +57,7 @@ mod rim {
 
 /// The reproducible wall clock and random generator for tests.
 #[cfg(test)]
-mod rim {
+mod source {
     use std::hash::{BuildHasher, RandomState};
     use std::sync::LazyLock;
     use std::sync::atomic::{AtomicU64, Ordering};

@@ -83,9 +83,8 @@ impl Router {
             span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text("login"))]);
             match verification {
                 Verification::Decided(verdict) => router.send_login_verdict(&manager, request, verdict, None),
-                Verification::Pending(verified) => {
-                    leader.submit_or_refuse(&verified.account().clone(), Work::AdmitLogin { manager, request, verified })
-                }
+                Verification::Pending(verified) => leader
+                    .submit_or_refuse(&verified.account().clone(), Work::AdmitLogin { manager, request, verified }),
             }
             drop(permit);
         });

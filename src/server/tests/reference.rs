@@ -17,7 +17,10 @@ fn assert_current(page: &str, content: &str) {
         std::fs::write(&path, &expected).expect("the page is writable");
     }
     let actual = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("cannot read {page}: {error}"));
-    assert!(actual == expected, "{page} is out of date: run `VESTA_UPDATE=1 tests/run reference` and commit the result");
+    assert!(
+        actual == expected,
+        "{page} is out of date: run `VESTA_UPDATE=1 tests/run reference` and commit the result"
+    );
 }
 
 #[test]

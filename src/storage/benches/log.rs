@@ -228,7 +228,8 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
     let id_at = |number: u64| StoredId((NOW + number * 1_000) << 20);
     for first in (0..rows).step_by(1_000) {
         let peer = |number: u64| &peers[if number.is_multiple_of(10) { (number / 10 % 1_000) as usize } else { 0 }];
-        let changes = (first..(first + 1_000).min(rows)).map(|number| Change::Log(entry(id_at(number).0, peer(number))));
+        let changes =
+            (first..(first + 1_000).min(rows)).map(|number| Change::Log(entry(id_at(number).0, peer(number))));
         store.write(fence(0), &romeo, changes.collect()).await.expect("written");
     }
     let all = StoredQuery {
@@ -266,7 +267,8 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
         }
         let after = Cpu::now();
         let per_page = |seconds: f64| seconds * 1e6 / f64::from(times);
-        let (this_process, database) = (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
+        let (this_process, database) =
+            (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
         println!("{name}: {found} entries, {this_process:.0} + {database:.0} µs of CPU");
     }
     prune(&store, id_at(rows / 2)).await;
@@ -280,7 +282,8 @@ async fn prune(store: &SqlStore, before: StoredId) {
     }
     let after = Cpu::now();
     let per_entry = |seconds: f64| seconds * 1e6 / pruned as f64;
-    let (this_process, database) = (per_entry(after.this_process - cpu.this_process), per_entry(after.database - cpu.database));
+    let (this_process, database) =
+        (per_entry(after.this_process - cpu.this_process), per_entry(after.database - cpu.database));
     println!("{pruned} entries pruned, {this_process:.1} + {database:.1} µs of CPU for each");
 }
 

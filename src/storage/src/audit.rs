@@ -114,7 +114,9 @@ impl SqlStore {
             Value::OptionalText(entry.subjects.as_deref()),
         ];
         let row = self.reader.ready_database()?.row(sql, &values).await?;
-        Ok(row.ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?.number("id")?)
+        Ok(row
+            .ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?
+            .number("id")?)
     }
 
     /// Sets an entry's outcome to `outcome`, or to `if_erased` if an erasure has changed its `subjects` since it was appended.
@@ -184,7 +186,9 @@ impl SqlStore {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
         let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::number(now)]).await?;
-        Ok(row.ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?.get("pseudonym")?)
+        Ok(row
+            .ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?
+            .get("pseudonym")?)
     }
 
     /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.

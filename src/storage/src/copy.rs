@@ -109,7 +109,8 @@ impl SqliteCopy {
             return Err(CopyError::NotEmpty);
         }
         if !dry_run {
-            let truncated_tables = Vec::from_iter(TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
+            let truncated_tables =
+                Vec::from_iter(TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
             target.execute(AssertSqlSafe(format!("BEGIN; TRUNCATE {truncated_tables}"))).await?;
             sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
                 .bind(CLUSTER_SECRET)

@@ -128,7 +128,11 @@ static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
         insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], ignore_conflicts),
         insert("roster_items", &contact, ignore_conflicts),
         insert("account_data", &[("key", Text), ("value", Bytes)], ignore_conflicts),
-        insert("collection_items", &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)], ignore_conflicts),
+        insert(
+            "collection_items",
+            &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)],
+            ignore_conflicts,
+        ),
     ]
 });
 

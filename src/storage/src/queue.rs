@@ -110,7 +110,9 @@ impl Queue {
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
         let (task, outcome) = oneshot::channel();
         self.enqueue(fence, account, operation, ReplyTarget::Task(task));
-        outcome.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed before the operation completed".into())))
+        outcome.await.unwrap_or_else(|_| {
+            Err(StoreError::Unavailable("the store was closed before the operation completed".into()))
+        })
     }
 
     /// Queues an operation. `done` is called when the operation is durable or has failed.

@@ -82,7 +82,9 @@ impl Verifiers {
             }
             mpsc::error::TrySendError::Closed(_) => StoreError::Unavailable("the store is closed".into()),
         })?;
-        answer.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the store was closed before the operation completed".into())))
+        answer.await.unwrap_or_else(|_| {
+            Err(StoreError::Unavailable("the store was closed before the operation completed".into()))
+        })
     }
 }
 

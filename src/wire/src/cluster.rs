@@ -143,12 +143,18 @@ pub trait ClusterDialer: Send + Sync + 'static {
         address: &str,
         _sessions: SessionHandOver,
     ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport does not support session hand-over".into() })
+        Err(LinkError::Refused {
+            address: address.to_owned(),
+            reason: "this transport does not support session hand-over".into(),
+        })
     }
 
     /// Asks another router to run its local part of a cluster-wide admin command. Request and response are JSON.
     async fn call_peer(&self, address: &str, _request: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
-        Err(LinkError::Refused { address: address.to_owned(), reason: "this transport does not support admin calls".into() })
+        Err(LinkError::Refused {
+            address: address.to_owned(),
+            reason: "this transport does not support admin calls".into(),
+        })
     }
 }
 

@@ -31,10 +31,19 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
             continue;
         }
         for (current_meaning, recorded_meaning) in current_meaning.iter().zip(&meanings) {
-            assert_eq!(current_meaning, recorded_meaning, "{} decodes differently in this version: {REMEDY}", file.display());
+            assert_eq!(
+                current_meaning,
+                recorded_meaning,
+                "{} decodes differently in this version: {REMEDY}",
+                file.display()
+            );
         }
         assert_eq!(current_meaning.len(), meanings.len(), "{}", file.display());
-        assert!(file != current || bytes == written, "{} differs from this version's encoding: {REMEDY}", file.display());
+        assert!(
+            file != current || bytes == written,
+            "{} differs from this version's encoding: {REMEDY}",
+            file.display()
+        );
     }
 }
 

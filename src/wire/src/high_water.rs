@@ -255,8 +255,11 @@ mod tests {
     /// P2: offline messages are older than the messages received since, but are still recognized.
     #[test]
     fn offline_message_ids_are_not_evicted_by_newer_messages() {
-        let stanza =
-            |stored_id, flags| Envelope { logged: stored_id, flags, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
+        let stanza = |stored_id, flags| Envelope {
+            logged: stored_id,
+            flags,
+            ..Envelope::new(StanzaType::Message(MessageType::Chat))
+        };
         let mut received = ReceivedMessages::default();
         let (offline_ids, later_ids) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWEST_IDS_MAX as u64);
         offline_ids.clone().for_each(|id| received.record_stanza(&stanza(id, Flags::DELAY)));

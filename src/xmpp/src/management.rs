@@ -215,7 +215,11 @@ impl Counters {
         }
         let is_older = acked_count.wrapping_sub(handled) <= u32::MAX / 2
             && u64::from(acked_count.wrapping_sub(handled)) <= self.acknowledged - self.sent_before;
-        if is_older { Ok(false) } else { Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before) }) }
+        if is_older {
+            Ok(false)
+        } else {
+            Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before) })
+        }
     }
 }
 

@@ -103,7 +103,8 @@ impl Cluster {
     /// # Panics
     /// The cluster does not become ready.
     pub async fn start_on_network(network: &mut Network, options: &Options, database: &str) -> Self {
-        let process_options = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
+        let process_options =
+            |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
         Self::start_with_process_options(ROUTERS, options, database, process_options).await
     }
 
@@ -132,7 +133,10 @@ impl Cluster {
             database: database.to_owned(),
             certificate: certificate.clone(),
             certificates: certificates.clone(),
-            join_addresses: router_options.iter().map(|process_options| internal_address(process_options.host.as_ref())).collect(),
+            join_addresses: router_options
+                .iter()
+                .map(|process_options| internal_address(process_options.host.as_ref()))
+                .collect(),
             client_addresses: Vec::new(),
             directory: directory.path().to_owned(),
         };
@@ -142,8 +146,11 @@ impl Cluster {
         }
         let mut managers = Vec::new();
         for number in 0..MANAGERS_MAX {
-            let process_options = if number < MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
-            factory.client_addresses.push((free_address(process_options.host.as_ref()), free_address(process_options.host.as_ref())));
+            let process_options =
+                if number < MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
+            factory
+                .client_addresses
+                .push((free_address(process_options.host.as_ref()), free_address(process_options.host.as_ref())));
             if number < MANAGERS {
                 managers.push(factory.start_manager(number, process_options).await);
             }
@@ -194,7 +201,8 @@ impl Cluster {
     /// The files can't be written.
     pub fn move_router(&mut self, router: usize) {
         let new_address = free_address(None);
-        let old_address = self.routers[router].internal_address.replace(new_address).expect("routers listen for others");
+        let old_address =
+            self.routers[router].internal_address.replace(new_address).expect("routers listen for others");
         for node in self.nodes() {
             let file = node.directory.join("vesta.toml");
             let text = std::fs::read_to_string(&file).expect("a configuration");

@@ -14,7 +14,7 @@ use vesta_client::xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, Stan
 use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, stanza};
 
 use super::check::Archives;
-use super::history::{self, Account, History, ArchivedMessage};
+use super::history::{self, Account, ArchivedMessage, History};
 use super::test_message::TestMessage;
 use crate::deployment::{Access, DOMAIN};
 use crate::player::Player;
@@ -168,7 +168,8 @@ impl Clients {
     async fn log_in_member(&mut self, number: u32) {
         let config =
             Config { management: Some(Management { resend: true, ..Management::default() }), ..self.config(number) };
-        let (client, events) = within("a member to log in", Client::connect(config)).await.expect("the server accepts the client");
+        let (client, events) =
+            within("a member to log in", Client::connect(config)).await.expect("the server accepts the client");
         let record = Arc::new(EventRecord::default());
         let contact = account(number ^ 1);
         let recorders = (record.clone(), self.latencies.clone());
@@ -327,7 +328,9 @@ impl Clients {
             let (mut expected, mut bounced) = (HashSet::new(), HashSet::new());
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
-                    history::Event::Acked(test_message) if test_message.to == number => drop(expected.insert(*test_message)),
+                    history::Event::Acked(test_message) if test_message.to == number => {
+                        drop(expected.insert(*test_message))
+                    }
                     history::Event::Bounced(test_message) => drop(bounced.insert(*test_message)),
                     _ => {}
                 }
@@ -364,8 +367,9 @@ impl Clients {
     /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
     /// reports any that are missing.
     async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<TestMessage>) -> Vec<history::Event> {
-        let (client, mut events) =
-            within("an offline account to log in", Client::connect(self.config(number))).await.expect("the server accepts the client");
+        let (client, mut events) = within("an offline account to log in", Client::connect(self.config(number)))
+            .await
+            .expect("the server accepts the client");
         client.set_available().await.expect("there is a session");
         let last = TestMessage { from: number, to: number, sequence: 1 };
         client.send(message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
@@ -391,7 +395,8 @@ impl Clients {
 
 /// Reads the whole archive. For some accounts, also reads its ids in reverse order.
 async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<ArchivedMessage>, Option<Vec<String>>) {
-    let (client, events) = within("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
+    let (client, events) =
+        within("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
     let mut rows = Vec::new();
     let mut pager = client.archive().page_size(100).catch_up(None);
     while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
@@ -542,7 +547,8 @@ async fn record_events(
             Event::NewSession { resent, .. } => {
                 record.add(history::Event::NewSession);
                 record.new_sessions.fetch_add(1, Ordering::Relaxed);
-                let test_messages = resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(TestMessage::from_id));
+                let test_messages =
+                    resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(TestMessage::from_id));
                 test_messages.for_each(|test_message| record.add(history::Event::Resent(test_message)));
                 // If this session is already lost too, the next one triggers this event again.
                 let _ = client.set_available().await;

@@ -21,13 +21,19 @@ impl History {
         let mut accounts = BTreeMap::<u32, Account>::new();
         for event in sender_events {
             let sender = match event {
-                Event::Sent(test_message) | Event::Acked(test_message) | Event::Bounced(test_message) if test_message.to == room => test_message.from,
+                Event::Sent(test_message) | Event::Acked(test_message) | Event::Bounced(test_message)
+                    if test_message.to == room =>
+                {
+                    test_message.from
+                }
                 _ => continue,
             };
             accounts.entry(sender).or_default().events.push(event);
         }
         for (sender, account) in &mut accounts {
-            let is_own = |row: &&ArchivedMessage| row.test_message.as_ref().is_ok_and(|test_message| test_message.from == *sender);
+            let is_own = |row: &&ArchivedMessage| {
+                row.test_message.as_ref().is_ok_and(|test_message| test_message.from == *sender)
+            };
             account.archive = archive.iter().filter(is_own).cloned().collect();
         }
         accounts.insert(room, Account { events: occupant_events, archive: archive.to_vec(), reverse_ids: None });

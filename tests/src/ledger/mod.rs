@@ -18,11 +18,11 @@
 pub mod check;
 pub mod clients;
 pub mod history;
-pub mod test_message;
 pub mod nemesis;
 pub mod partition;
 pub mod relay;
 pub mod rooms;
+pub mod test_message;
 pub mod visitors;
 
 /// Reads a number from an environment variable, such as `VESTA_LEDGER_SEED` or `VESTA_LEDGER_ROUNDS`.

@@ -73,8 +73,13 @@ impl Testbed {
         let elections = ElectionMonitor::start(&self.cluster).await;
         let router = self.busiest_router().await;
         let router_host = host(&self.cluster.routers[router].process_options.host);
-        let others: Vec<_> =
-            self.cluster.routers.iter().map(|it| host(&it.process_options.host)).filter(|it| *it != router_host).collect();
+        let others: Vec<_> = self
+            .cluster
+            .routers
+            .iter()
+            .map(|it| host(&it.process_options.host))
+            .filter(|it| *it != router_host)
+            .collect();
         let started_at = Instant::now();
         match partition {
             Partition::Minority => self.isolate_minority(network, router).await,

@@ -18,7 +18,7 @@ use vesta_client::{Client, Config, Error, Event, Events, LoginCache, Management,
 
 use super::check::{Rule, Violation, check};
 use super::clients::failover_config;
-use super::history::{self, History, ArchivedMessage};
+use super::history::{self, ArchivedMessage, History};
 use super::test_message::TestMessage;
 use crate::deployment::{Access, DOMAIN};
 use crate::{WAIT_TIMEOUT, until, within};
@@ -188,8 +188,10 @@ impl Rooms {
             for listener in members {
                 let received = received_messages(&listener.record);
                 if received != archived_messages {
-                    let description =
-                        format!("{} received other messages or another order than the archive of room {room}", listener.number);
+                    let description = format!(
+                        "{} received other messages or another order than the archive of room {room}",
+                        listener.number
+                    );
                     violations.push(Violation { rule: Rule::InOrder, description });
                     violations.extend(check(&history(room_number(room), members, &received, &archive)));
                 }
@@ -216,10 +218,13 @@ fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
     let has_event = |occupant: &Occupant, predicate: &dyn Fn(&history::Event) -> bool| {
         occupant.record.events.lock().expect("the mutex is not poisoned").iter().any(predicate)
     };
-    let is_acked = has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
+    let is_acked =
+        has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
     let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
-        let (received, seen) =
-            (received_messages(&it.record), it.record.membership_changes.lock().expect("the mutex is not poisoned").clone());
+        let (received, seen) = (
+            received_messages(&it.record),
+            it.record.membership_changes.lock().expect("the mutex is not poisoned").clone(),
+        );
         format!(
             "\n  {} received {} messages, the last being {:?}, and saw {seen:?}",
             it.number,
@@ -227,7 +232,11 @@ fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
             received.last()
         )
     });
-    format!("{}{}", if is_acked { "the probe was acked" } else { "the probe was not acked" }, missed.collect::<String>())
+    format!(
+        "{}{}",
+        if is_acked { "the probe was acked" } else { "the probe was not acked" },
+        missed.collect::<String>()
+    )
 }
 
 /// Creates a room, and joins its occupants one after the other.
@@ -244,7 +253,9 @@ async fn populate_room(
         let occupant =
             log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, login_cache).await;
         if position == 0 {
-            within("a room to open", occupant.room.configure(Form::new(FormKind::Submit))).await.expect("the room is unlocked");
+            within("a room to open", occupant.room.configure(Form::new(FormKind::Submit)))
+                .await
+                .expect("the room is unlocked");
         }
         members.push(occupant);
     }
@@ -264,7 +275,8 @@ async fn log_in_and_join(
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: login_cache.clone(), ..config };
-    let (client, events) = within("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
+    let (client, events) =
+        within("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
     let record = Arc::new(EventRecord::default());
     let reading = JoinSet::from_iter([record_events(events, run_id, record.clone())]);
     client.set_available().await.expect("there is a session");
@@ -361,7 +373,11 @@ async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRe
                 }
             }
             Event::NewSession { jid, .. } => {
-                record.membership_changes.lock().expect("the mutex is not poisoned").push(format!("{jid} has a new session"));
+                record
+                    .membership_changes
+                    .lock()
+                    .expect("the mutex is not poisoned")
+                    .push(format!("{jid} has a new session"));
             }
             Event::Ended { reason, .. } => println!("an occupant's client has ended: {reason}"),
             _ => {}

@@ -123,7 +123,8 @@ impl Runner {
     }
 
     async fn receive_nothing(&mut self, actor: usize) {
-        let on_unexpected = |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
+        let on_unexpected =
+            |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
         self.drain_pending(actor, on_unexpected).await;
     }
 

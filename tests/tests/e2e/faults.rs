@@ -269,7 +269,8 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
         for number in 0..WRITERS {
             let name = address(&format!("writer-{number}"));
             cluster.access.add_user(&name).await;
-            let (client, events) = Client::connect(cluster.access.client(&name, number)).await.expect("the server accepts the client");
+            let (client, events) =
+                Client::connect(cluster.access.client(&name, number)).await.expect("the server accepts the client");
             flood_tasks.spawn(send_in_loop(client, address("tybalt")));
             flood_tasks.spawn(count_acks(events, handled.clone()));
         }

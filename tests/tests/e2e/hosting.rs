@@ -62,7 +62,11 @@ fn limits_apply_to_the_client_behind_haproxy() {
         drop(open);
         let passes = async || server.access.ctl(&arguments, "").await.stdout.contains("passed").then_some(());
         until("the smoke test to pass through HAProxy", passes).await;
-        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await, "", "the smoke test removes its accounts");
+        assert_eq!(
+            server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await,
+            "",
+            "the smoke test removes its accounts"
+        );
     });
 }
 

@@ -234,7 +234,8 @@ async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
     // Long timeouts, so that no fault lasts long enough for messages to be abandoned, even on a slow machine.
     let timeouts = "storage.patience = '5 min'\nclients.leader_patience = '5 s'";
     let options = Options::with_overrides(&format!("{timeouts}\nredis.url = '{}'", redis.url()));
-    let process_options = |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
+    let process_options =
+        |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
     let cluster = Cluster::start_with_process_options(routers, &options, &url, process_options).await;
     let inject = async |testbed: &mut Testbed, partition| testbed.inject_partition(&network, partition).await;
     // Send more slowly: these faults last longer, and each one's backlog must clear before the next.

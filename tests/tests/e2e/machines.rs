@@ -21,7 +21,7 @@ use vesta_tests::{http, postgres, run, sandbox, until, within};
 
 use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, shell, start_cluster_with_users};
 use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, address, online, send_until_delivered};
-use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, start_testbed, run_with_faults};
+use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, start_testbed};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
 async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {

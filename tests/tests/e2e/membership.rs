@@ -12,7 +12,8 @@ async fn status(cluster: &Cluster) -> Value {
 
 async fn restart_with(node: &mut Node, variables: &[(&str, &str)]) {
     node.process.terminate().await;
-    node.process_options.environment = variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    node.process_options.environment =
+        variables.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
     node.restart();
 }
 

@@ -170,8 +170,13 @@ fn metrics_keep_their_names_through_the_collector() {
             .map(|(name, value)| (name.to_owned(), value.to_owned()));
             ProcessOptions { environment: variables.into(), ..ProcessOptions::default() }
         };
-        let cluster =
-            Cluster::start_with_process_options(3, &Options::default(), &postgres::create_database().await, process_options).await;
+        let cluster = Cluster::start_with_process_options(
+            3,
+            &Options::default(),
+            &postgres::create_database().await,
+            process_options,
+        )
+        .await;
         let (exported, direct) = (
             Prometheus::start_scraping([scraped]).await,
             Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await,

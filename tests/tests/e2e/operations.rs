@@ -105,7 +105,7 @@ fn rooms_are_administered_by_ctl() {
         ctl.ctl(&create, "").await.expect_success();
         assert_eq!(ctl.ctl(&["room", "list", &service], "").await.expect_success(), format!("{room}\tThe balcony\n"));
         let again = ctl.ctl(&create, "").await;
-        assert!(again.code != Some(0) && again.stderr.contains("is there already"), "{again:?}");
+        assert!(again.code != Some(0) && again.stderr.contains("already exists"), "{again:?}");
 
         let mut player = Player::online("romeo", ctl.client(&format!("{romeo}/orchard"), 0)).await;
         let join_presence =

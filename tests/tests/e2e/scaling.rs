@@ -351,10 +351,13 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 #[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
 fn cluster_survives_a_rolling_upgrade_with_rollback() {
     run(async {
-        let previous = PathBuf::from(std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build"));
+        let previous = PathBuf::from(
+            std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build"),
+        );
         let older = |_: &str| ProcessOptions { program: Some(previous.clone()), ..ProcessOptions::default() };
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
-        let mut cluster = Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
+        let mut cluster =
+            Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
         let plan = Workload { pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
         let mut workload = Clients::start(plan, "upgrade", &cluster.access, cluster.access.clone()).await;
         workload.start_sending();

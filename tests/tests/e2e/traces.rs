@@ -22,9 +22,12 @@ async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
         environment: variables.map(|(name, value)| (name.into(), value.into())).into(),
         ..ProcessOptions::default()
     };
-    Cluster::start_with_process_options(3, &Options::with_overrides(&settings), &postgres::create_database().await, |_| {
-        process_options.clone()
-    })
+    Cluster::start_with_process_options(
+        3,
+        &Options::with_overrides(&settings),
+        &postgres::create_database().await,
+        |_| process_options.clone(),
+    )
     .await
 }
 

@@ -153,7 +153,8 @@ impl Erasure<'_> {
             None => Some(actor).filter(|actor| *actor != ERASED)?,
         };
         let original_text = text.get(bytes.clone())?.to_owned();
-        let new = if original_text.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
+        let new =
+            if original_text.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
         text.replace_range(bytes.clone(), &new);
         let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
         for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
@@ -181,7 +182,9 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
     let rows =
         PERSONAL_FIELDS.iter().filter(|(command, subject, _)| *command == entry.command && *subject == subject_field);
     for field in rows.flat_map(|(.., fields)| *fields) {
-        for text in input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default() {
+        for text in
+            input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default()
+        {
             replace_quoted(&mut entry.outcome, text, ERASED);
             let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
             text.replace_range(key.., ERASED);

@@ -189,7 +189,9 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
         return Err(invalid(format!("{name:?} is not a subdomain, such as \"conference\"")));
     }
     if setting.source == Source::File && value.is_some() {
-        return Err(ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence")));
+        return Err(
+            ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence"))
+        );
     }
     check_stored_data(call, domain_or_empty(domain), key, value).await?;
     call.put_entry(domain_or_empty(domain), key, value).await

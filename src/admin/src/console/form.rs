@@ -188,9 +188,8 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
                 .call(&request.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
                 .await
             {
-                let error = error
-                    .kind
-                    .with_detail(format!("{done} of {} succeeded; {value} failed: {error}", each.len()));
+                let error =
+                    error.kind.with_detail(format!("{done} of {} succeeded; {value} failed: {error}", each.len()));
                 return render_form(&request, command, each[done..].to_vec(), Some(&error));
             }
         }

@@ -105,7 +105,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
         admin.store.set_sso_role(account, role.as_ref()).await?;
     }
     let own_grant = admin.grant_of(account).await?;
-    let group_grant = group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
+    let group_grant =
+        group_grant.filter(|group_grant| own_grant.as_ref().is_none_or(|own_grant| !own_grant.covers(group_grant)));
     let is_role_external = group_grant.is_some();
     Ok((
         Caller::for_account(account, group_grant.or(own_grant).ok_or_else(no_role)?, Some(generation), "console"),

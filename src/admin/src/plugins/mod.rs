@@ -101,7 +101,8 @@ async fn members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String
 
 /// Routes the stanzas that plug-ins and rules send.
 async fn route_outbox(admin: Arc<Admin>) {
-    let (Some(mut outbox), Ok(default_sender)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain)) else {
+    let (Some(mut outbox), Ok(default_sender)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain))
+    else {
         return;
     };
     admin.router.wait_until_bootstrapped().await;

@@ -237,7 +237,9 @@ impl Execution<'_> {
             vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.values(field).join(",") }))]
         };
         let calls: Vec<(&str, Value)> = match name {
-            "add-user" if self.text("password-verify").is_some_and(|repeated| Some(repeated) != self.text("password")) => {
+            "add-user"
+                if self.text("password-verify").is_some_and(|repeated| Some(repeated) != self.text("password")) =>
+            {
                 return Err(invalid("the two passwords differ"));
             }
             "add-user" => {

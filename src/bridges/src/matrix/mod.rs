@@ -238,9 +238,9 @@ impl Protocol for Matrix {
             if let Some(event) = &self.pending_event {
                 match service.to_matrix(xmpp, event).await {
                     Err(ApiError::Temporary(reason)) => return Err(reason),
-                    Err(refusal) => {
-                        xmpp.status.drop_message(&format!("the homeserver refused the message: {}", String::from(refusal)))
-                    }
+                    Err(refusal) => xmpp
+                        .status
+                        .drop_message(&format!("the homeserver refused the message: {}", String::from(refusal))),
                     Ok(()) => {}
                 }
                 self.pending_event = None;

@@ -61,12 +61,23 @@ impl Service {
             || ApiError::Refused("M_NOT_FOUND".into(), "the referenced message is unknown to the bridge".into());
         match (&post.retracts, &post.reactions) {
             (Some(target), _) => {
-                self.redact(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, &transaction).await?
+                self.redact(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, &transaction)
+                    .await?
             }
             (_, Some((target, wanted))) => {
-                self.react(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, wanted, &transaction).await?
+                self.react(
+                    &link,
+                    &user,
+                    &matrix_event_id(target).ok_or_else(unknown_message_error)?,
+                    wanted,
+                    &transaction,
+                )
+                .await?
             }
-            _ => self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(matrix_event_id), &transaction).await?,
+            _ => {
+                self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(matrix_event_id), &transaction)
+                    .await?
+            }
         }
         xmpp.status.sent.inc();
         Ok(())
@@ -125,8 +136,10 @@ impl Service {
             None => MessageType::text_plain(&text),
         }));
         let sender_scoped_key = |id: &str| format!("{user} {id}");
-        let replaced =
-            post.replaces.as_ref().and_then(|id| EventId::parse(&self.state.lock().events.get(&sender_scoped_key(id))?.0).ok());
+        let replaced = post
+            .replaces
+            .as_ref()
+            .and_then(|id| EventId::parse(&self.state.lock().events.get(&sender_scoped_key(id))?.0).ok());
         content.relates_to =
             reply_to.and_then(|it| EventId::parse(it).ok()).map(|it| Relation::Reply(Reply::with_event_id(it)));
         if let Some(original) = replaced.clone() {

@@ -48,7 +48,9 @@ impl Service {
         }
         let sender = self.remote_user(&link, &event.sender).await;
         let converted = match event.kind.as_str() {
-            "m.room.encryption" if event.state_key.is_some() => return self.disable_encrypted_link(xmpp, &link.id).await,
+            "m.room.encryption" if event.state_key.is_some() => {
+                return self.disable_encrypted_link(xmpp, &link.id).await;
+            }
             "m.room.message" => self.convert_message(xmpp, &sender, event.content).await.map(|it| (sender.clone(), it)),
             "m.reaction" => {
                 self.convert_reaction(xmpp, &sender, &id, event.content).await.map(|it| (sender.clone(), it))

@@ -241,7 +241,9 @@ impl Mqtt {
             }
             Packet::Acknowledged { id, refusal } => {
                 self.unacked.retain(|it| it.id != Some(id));
-                refusal.iter().for_each(|reason| xmpp.status.drop_message(&format!("the broker refused the message: {reason}")));
+                refusal
+                    .iter()
+                    .for_each(|reason| xmpp.status.drop_message(&format!("the broker refused the message: {reason}")));
             }
             Packet::Publish(message) => {
                 let mut last_action_number = 0;
@@ -296,7 +298,8 @@ impl Mqtt {
 
     async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
         // For a chat message, first try the routes that subscribe to the recipient's topic.
-        let subscribes_to_recipient = |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
+        let subscribes_to_recipient =
+            |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
         let mut routes = self.routes.iter().filter(subscribes_to_recipient).chain(&self.routes);
         match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {
             (Some((message, _)), _) if message.payload.len() > PAYLOAD_BYTES_MAX => {

@@ -152,7 +152,8 @@ impl Xmpp {
         is_sending: bool,
     ) -> Result<Jid, Error> {
         let Some(remote_user) = remote_user else {
-            let not_joined_error = StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
+            let not_joined_error =
+                StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
             return self
                 .with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?
                 .then(|| self.own_jid.clone())

@@ -230,7 +230,8 @@ impl Call {
             .iter()
             .find(|it| it.attribute("name") == Some(mid))
             .and_then(|it| it.child(sdp::ICE, "transport"));
-        let local_transport = transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
+        let local_transport =
+            transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
         let Some(candidate) =
             sdp::candidate_to_jingle(candidate.trim().trim_start_matches("a=").trim_start_matches("candidate:"))
         else {

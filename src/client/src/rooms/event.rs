@@ -26,7 +26,8 @@ pub enum MucEvent {
         /// The error that the room returned.
         error: StanzaError,
     },
-    /// A groupchat message, including the echo of our own.
+    /// A groupchat message, including history and the echo of our own. A bot that answered all of them would answer itself, so bots should
+    /// use [`Client::new_messages`](crate::Client::new_messages).
     #[non_exhaustive]
     Message {
         /// The sender's nickname; `None` for the room itself.

@@ -31,6 +31,14 @@ async fn messages_and_presence_are_parsed() {
     assert!(matches!(events.recv().await, Some(ClientEvent::AutomaticAnswer(_))));
     server.send("<message from='a@b/c' type='error'><body>Hi</body></message>").await;
     assert!(matches!(events.recv().await, Some(ClientEvent::OtherMessage(_))));
+    let error = "<error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+    server.send(&format!("<message from='a@b/c' type='error'>{error}</message>")).await;
+    assert!(matches!(events.recv().await, Some(ClientEvent::MessageError { .. })));
+    server.send(&format!("<presence from='a@b/c' type='error'>{error}</presence>")).await;
+    assert!(matches!(events.recv().await, Some(ClientEvent::Presence(presence)) if presence.error.is_some()));
+    server.send("<message from='a@b/c'><subject>News</subject><thread>7</thread></message>").await;
+    let Some(ClientEvent::Message(message)) = events.recv().await else { panic!("expected a message") };
+    assert_eq!((message.subject.as_deref(), message.thread.as_deref()), (Some("News"), Some("7")));
 
     server.send("<presence from='a@b/c'><show>dnd</show><status>Busy</status><priority>-3</priority></presence>").await;
     let Some(ClientEvent::Presence(presence)) = events.recv().await else { panic!("expected a presence") };

@@ -65,8 +65,9 @@ impl Network {
             }
             TcpStream::connect((host, port)).await.map_err(|error| error.to_string())
         };
-        let connected =
-            tokio::time::timeout(self.timeout, connecting).await.unwrap_or_else(|_| Err("the connection attempt timed out".into()));
+        let connected = tokio::time::timeout(self.timeout, connecting)
+            .await
+            .unwrap_or_else(|_| Err("the connection attempt timed out".into()));
         let connection = connected.map_err(|reason| Error::Connect { address: format!("{host}:{port}"), reason })?;
         // Stanzas are written whole, so Nagle's algorithm would only delay them.
         connection.set_nodelay(true)?;

@@ -334,9 +334,11 @@ mod tests {
     async fn t11_addresses_in_one_ipv6_prefix_share_a_login_failure_count() {
         let admission = admission(|_| ());
         let now = Instant::now();
-        let from = |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("the connection is admitted");
+        let from =
+            |text: &str| admit(&admission, text.parse().expect("an address"), now).expect("the connection is admitted");
         let juliet = BareJid::parse("juliet@capulet.example").expect("a JID");
-        let (phone, laptop, other_network) = (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
+        let (phone, laptop, other_network) =
+            (from("2001:db8:1:2::1"), from("2001:db8:1:2::9"), from("2001:db8:1:3::1"));
         for _ in 0..4 {
             phone.record_login_failure(&juliet).await;
         }
@@ -365,7 +367,8 @@ mod tests {
     fn registrations_are_limited_except_from_loopback() {
         let now = Instant::now();
         let allowed = |admission: &Arc<Admission>, address: &str| {
-            let admitted = admit(admission, address.parse().expect("an address"), now).expect("the connection is admitted");
+            let admitted =
+                admit(admission, address.parse().expect("an address"), now).expect("the connection is admitted");
             (0..20).filter(|_| admitted.begin_registration(now)).count()
         };
         let default = admission(|_| ());

@@ -39,6 +39,7 @@ pub(super) async fn accept(
     admitted.record_login_success(&queue).await;
     tracing::info!(component = %queue, "a component has connected");
     let mut negotiated = NegotiatedStream::new(queue.clone(), "secret");
-    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting) = (true, vec![queue.to_string()], Some(greeting));
+    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting) =
+        (true, vec![queue.to_string()], Some(greeting));
     Ok(negotiated)
 }

@@ -39,7 +39,8 @@ async fn send_request(
         let answer = xml.read_element().await?;
         let has_expected_domains = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
             && parse_domain(answer.attribute("to")).as_deref() == Some(local);
-        if answer.is(NAMESPACE, name) && has_expected_domains && id.is_none_or(|id| answer.attribute("id") == Some(id)) {
+        if answer.is(NAMESPACE, name) && has_expected_domains && id.is_none_or(|id| answer.attribute("id") == Some(id))
+        {
             return Ok(answer.attribute("type") == Some("valid"));
         }
     }
@@ -99,7 +100,13 @@ impl Request {
                 format!("your certificate is not valid for {remote}: {cause}"),
             ));
         }
-        Ok(Self { local, remote, stream_id_to_verify, key: element.text().trim().to_owned(), has_valid_certificate: verification.is_ok() })
+        Ok(Self {
+            local,
+            remote,
+            stream_id_to_verify,
+            key: element.text().trim().to_owned(),
+            has_valid_certificate: verification.is_ok(),
+        })
     }
 
     pub(super) fn is_authentication(&self) -> bool {

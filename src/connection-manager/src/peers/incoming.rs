@@ -10,7 +10,10 @@ use super::{PeerContext, parse_domain, queue_address, tls};
 use crate::random;
 
 /// Answers the peer's header. Returns the local domain, the peer's claimed domain and the stream's id.
-async fn answer_header(context: &PeerContext, xml: &mut XmlStream) -> Result<(String, Option<String>, String), CloseCause> {
+async fn answer_header(
+    context: &PeerContext,
+    xml: &mut XmlStream,
+) -> Result<(String, Option<String>, String), CloseCause> {
     xml.restart();
     let header = xml.read_header(ns::SERVER).await?;
     let (local, remote, id) =
@@ -28,8 +31,10 @@ async fn answer_header(context: &PeerContext, xml: &mut XmlStream) -> Result<(St
 
 fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<Element>) {
     let limit = |name, value: u64| Element::new(ns::STREAM_LIMITS, name).with_text(value.to_string());
-    let limits =
-        [limit("max-bytes", context.config.stanza_bytes as u64), limit("idle-seconds", context.config.idle_timeout.as_secs())];
+    let limits = [
+        limit("max-bytes", context.config.stanza_bytes as u64),
+        limit("idle-seconds", context.config.idle_timeout.as_secs()),
+    ];
     features.extend([
         Element::new(ns::STREAM_LIMITS, "limits").with_children(limits),
         vesta_xmpp::management::feature(),
@@ -40,7 +45,11 @@ fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<
     xml.write("</stream:features>");
 }
 
-pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, is_direct: bool) -> Result<NegotiatedStream, CloseCause> {
+pub(super) async fn accept(
+    context: &PeerContext,
+    xml: &mut XmlStream,
+    is_direct: bool,
+) -> Result<NegotiatedStream, CloseCause> {
     let mut local_domain = None;
     if !is_direct {
         local_domain = Some(answer_header(context, xml).await?.0);
@@ -64,7 +73,8 @@ pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, is_direct
     if element.is(BIDI, "bidi") {
         element = xml.read_element().await?;
     }
-    let mut negotiated = NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
+    let mut negotiated =
+        NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
     (negotiated.will_send, negotiated.is_incoming) = (is_bidi, true);
     if !element.is(ns::SASL, "auth") {
         (negotiated.first_element, negotiated.dialback) = (Some(element), Some((id, chain)));
@@ -77,7 +87,8 @@ pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, is_direct
             .as_ref()
             .is_some_and(|it| it.is_empty() || parse_domain(str::from_utf8(it).ok()).as_ref() == Some(remote))
     };
-    let Some(remote) = certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
+    let Some(remote) =
+        certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
         (negotiated.will_send, negotiated.dialback) = (false, Some((id, chain)));

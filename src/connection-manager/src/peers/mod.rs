@@ -98,8 +98,11 @@ impl PeerContext {
 
     /// Asks a router for the dialback key or the component's handshake value for a stream id.
     async fn expected_key(&self, queue: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
-        let reply =
-            self.shared.uplink.call_peer_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into())).await;
+        let reply = self
+            .shared
+            .uplink
+            .call_peer_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into()))
+            .await;
         reply.map(|reply| reply.key).ok_or_else(CloseCause::no_router)
     }
 
@@ -125,7 +128,8 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
 pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
-    let Some((context, admitted)) = PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
+    let Some((context, admitted)) =
+        PeerContext::new(shared).zip(shared.admission.admit(address, label, Instant::now()))
     else {
         return;
     };
@@ -155,9 +159,10 @@ pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
         shared.clone().peers.tasks.spawn(async move {
             let mut steps = vec![];
             let outcome = match PeerContext::new(&shared) {
-                Some(context) => {
-                    context.negotiate(outgoing::connect(&context, &queue, &mut steps)).await.map(|stream| (context, stream))
-                }
+                Some(context) => context
+                    .negotiate(outgoing::connect(&context, &queue, &mut steps))
+                    .await
+                    .map(|stream| (context, stream)),
                 None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
             };
             match outcome {

@@ -112,7 +112,8 @@ pub(super) async fn connect(
     steps: &mut Vec<String>,
 ) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
     let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
-    let EncryptedStream { mut xml, id, mut features, has_valid_certificate } = open(context, local, remote, steps).await?;
+    let EncryptedStream { mut xml, id, mut features, has_valid_certificate } =
+        open(context, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
     if is_bidi {
@@ -134,7 +135,8 @@ pub(super) async fn connect(
         steps.push("dialback has succeeded".into());
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
-    let mut negotiated = NegotiatedStream::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
+    let mut negotiated =
+        NegotiatedStream::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
     (negotiated.is_sending, negotiated.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
     negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
     if features.child(MESSAGE_IDS, "ids").is_some() {

@@ -261,8 +261,8 @@ impl Session {
             self.last_stanza_at = Instant::now();
         }
         for stanza in self.sender.write(reply, &self.negotiated, self.is_managed, &mut self.xml.output) {
-            let error =
-                StanzaError::new(Condition::PolicyViolation).with_text("The stanza exceeds the remote server's size limit.");
+            let error = StanzaError::new(Condition::PolicyViolation)
+                .with_text("The stanza exceeds the remote server's size limit.");
             stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
         }
         Ok(())
@@ -296,7 +296,8 @@ impl Session {
                 self.receiver.begin_counting();
             }
             (dialback::NAMESPACE, _)
-                if self.dialbacks.len() < DIALBACKS_MAX && self.negotiated.authenticated_domains.len() < AUTHENTICATED_DOMAINS_MAX =>
+                if self.dialbacks.len() < DIALBACKS_MAX
+                    && self.negotiated.authenticated_domains.len() < AUTHENTICATED_DOMAINS_MAX =>
             {
                 let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
                 let request = Request::read(&self.context, element, &chain)?;
@@ -428,7 +429,8 @@ impl Session {
             self.context.shared.uplink.call_peer_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated)) {
+        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
+        {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");
             };

@@ -73,7 +73,11 @@ fn handshake_error(error: impl std::fmt::Display) -> CloseCause {
 }
 
 /// Runs the handshake as the TLS server. Without `local`, the peer's SNI chooses the certificate.
-pub(super) async fn accept(context: &PeerContext, xml: &mut XmlStream, local: Option<&str>) -> Result<Chain, CloseCause> {
+pub(super) async fn accept(
+    context: &PeerContext,
+    xml: &mut XmlStream,
+    local: Option<&str>,
+) -> Result<Chain, CloseCause> {
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
     let (hello, provider) = (started.client_hello(), &context.config.trust.provider);
     let identity =

@@ -265,7 +265,9 @@ fn pending_resume_is_abandoned_when_the_client_disconnects() {
         // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
         retrying.send(&resume_xml(&id, 1)).await;
-        let ToRouter::Resume { request, handled: 1, .. } = router.next().await else { panic!("expected a Resume with h=1") };
+        let ToRouter::Resume { request, handled: 1, .. } = router.next().await else {
+            panic!("expected a Resume with h=1")
+        };
         grant_resume(&router, request, 1, 0).await;
         retrying.expect(&resumed_xml(&id, 0)).await;
     });

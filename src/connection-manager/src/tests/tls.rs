@@ -98,7 +98,8 @@ fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
         assert_eq!(leaf_certificate(&connect(&world, HOSTS[0]).await), before);
 
         let other = tempfile::tempdir().expect("a directory");
-        let generated = crate::tls::self_signed::ensure_certificate(other.path(), HOSTS[0]).expect("another certificate");
+        let generated =
+            crate::tls::self_signed::ensure_certificate(other.path(), HOSTS[0]).expect("another certificate");
         std::fs::copy(generated.certificate, path("crt")).expect("copied");
         std::fs::copy(generated.key, path("key")).expect("copied");
         world.manager.reload_certificates();

@@ -65,7 +65,9 @@ impl Entry {
     /// Reads a host's certificate, or makes a self-signed one.
     fn load(provider: &Arc<CryptoProvider>, config: &TlsConfig, host: &str) -> Result<Arc<Self>, TlsError> {
         let configured = config.certificates.iter().find(|configured| configured.host == host).cloned();
-        let (files, in_memory) = match configured.map_or_else(|| self_signed::ensure_certificate(&config.directory, host), Ok) {
+        let (files, in_memory) = match configured
+            .map_or_else(|| self_signed::ensure_certificate(&config.directory, host), Ok)
+        {
             Ok(files) => (files, None),
             Err(error @ TlsError::File { .. }) => {
                 tracing::warn!(host, %error, "no certificate is configured and none can be stored; using a temporary self-signed one");
@@ -236,7 +238,14 @@ fn parse(
     let mutual_tls_config = Arc::new(build(Arc::new(DeferredVerifier(provider.clone()))).map_err(pair_error)?);
     let mut https_config = config.clone();
     https_config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(HostTls { config: Arc::new(config), mutual_tls_config, https_config: Arc::new(https_config), identity, end_point_binding, expires_at })
+    Ok(HostTls {
+        config: Arc::new(config),
+        mutual_tls_config,
+        https_config: Arc::new(https_config),
+        identity,
+        end_point_binding,
+        expires_at,
+    })
 }
 
 fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {

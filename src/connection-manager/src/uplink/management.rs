@@ -289,7 +289,10 @@ mod tests {
         assert!(!management.should_request_ack(Sequence(20)), "the client has not started counting");
         assert_eq!((management.take_resumption_grant(Sequence(2)), management.resumption_timeout_s()), (None, None));
         assert_eq!(management.take_resumption_grant(Sequence(3)), Some(Box::new(resumable)));
-        assert_eq!((management.take_resumption_grant(Sequence(3)), management.resumption_timeout_s()), (None, Some(300)));
+        assert_eq!(
+            (management.take_resumption_grant(Sequence(3)), management.resumption_timeout_s()),
+            (None, Some(300))
+        );
     }
 
     #[test]

@@ -102,7 +102,8 @@ impl Window {
         let in_flight = || self.events.iter().take(sent);
         sent < STANZAS_MAX
             && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(size_bytes).sum::<u32>() as usize) < BYTES_MAX)
-            && (!may_have_large_response(next) || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_MAX)
+            && (!may_have_large_response(next)
+                || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_MAX)
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::accept`] is about to remove.
@@ -137,7 +138,8 @@ impl Window {
         }
         self.accepted.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
-        (self.sent, self.sent_to_any_leader) = (self.sent.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
+        (self.sent, self.sent_to_any_leader) =
+            (self.sent.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
             self.events = VecDeque::new();
         }

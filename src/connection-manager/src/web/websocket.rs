@@ -28,7 +28,9 @@ pub(super) fn upgrade(
     let key = request.headers().get(header::SEC_WEBSOCKET_KEY);
     let Some(key) = key.filter(|_| is_upgrade && header_contains(header::SEC_WEBSOCKET_VERSION, "13")) else {
         let headers = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
-        return Ok((StatusCode::UPGRADE_REQUIRED, headers, "This URL accepts only XMPP over WebSocket.\n").into_response());
+        return Ok(
+            (StatusCode::UPGRADE_REQUIRED, headers, "This URL accepts only XMPP over WebSocket.\n").into_response()
+        );
     };
     if !header_contains(header::SEC_WEBSOCKET_PROTOCOL, SUBPROTOCOL) {
         return Err(HttpError::new(StatusCode::BAD_REQUEST, "The WebSocket subprotocol must be \"xmpp\"."));

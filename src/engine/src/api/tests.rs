@@ -101,7 +101,10 @@ impl Hook<UndeliverableMessage> for Spy {
 impl Hook<SessionAvailable> for Spy {
     async fn on(&self, _: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
         let starts_accepting = event.starts_accepting_messages();
-        self.record(&format!("available, initial: {}, starts accepting messages: {starts_accepting}", event.is_initial()));
+        self.record(&format!(
+            "available, initial: {}, starts accepting messages: {starts_accepting}",
+            event.is_initial()
+        ));
         Flow::Continue
     }
 }

@@ -121,7 +121,9 @@ impl Engine {
                 let handler =
                     context.hooks.admin_handlers.iter().find(|(namespace, _)| *namespace == payload.namespace());
                 let answer = match (hosted_service, handler, &request.from) {
-                    (Some(hosted_service), ..) if !crate::rfc6121::accounts::admin_requests::is_forget_request(&payload) => {
+                    (Some(hosted_service), ..)
+                        if !crate::rfc6121::accounts::admin_requests::is_forget_request(&payload) =>
+                    {
                         hosted_service.service.administer(&mut context, &request).await
                     }
                     (_, Some((_, handler)), Some(from)) => {

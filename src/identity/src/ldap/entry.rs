@@ -71,7 +71,10 @@ impl Ldap {
         };
         let user = |account| {
             let password_stamp = sanitize_vcard_field(
-                PASSWORD_CHANGE_ATTRIBUTES.iter().find_map(|attribute| first_value(entry, attribute)).unwrap_or_default(),
+                PASSWORD_CHANGE_ATTRIBUTES
+                    .iter()
+                    .find_map(|attribute| first_value(entry, attribute))
+                    .unwrap_or_default(),
             );
             let identity = Identity {
                 password_stamp,

@@ -185,7 +185,9 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     let (account, now) = (context.row_account(row)?, context.importer.options.now);
     match (row.time("starttime"), row.time("endtime")) {
         (_, Ok(end)) if end <= now => return Err("the lockout has expired".into()),
-        (Ok(start), _) if start > now => return Err("the lockout starts in the future; run `vesta ctl user lock` at that time".into()),
+        (Ok(start), _) if start > now => {
+            return Err("the lockout starts in the future; run `vesta ctl user lock` at that time".into());
+        }
         (_, Ok(_)) => context.importer.report.changed(
             "lockouts",
             &account,

@@ -64,10 +64,9 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
         }
         if services.iter().any(|service| service == to.domain()) {
             let room = rooms.get(to.as_str()).ok_or("their room is not imported")?;
-            if room
-                .history_range
-                .is_some_and(|(first, last)| (first.0.saturating_sub(TIMESTAMP_TOLERANCE_MS)..=last.0 + TIMESTAMP_TOLERANCE_MS).contains(&at.0))
-            {
+            if room.history_range.is_some_and(|(first, last)| {
+                (first.0.saturating_sub(TIMESTAMP_TOLERANCE_MS)..=last.0 + TIMESTAMP_TOLERANCE_MS).contains(&at.0)
+            }) {
                 return Err("the room's own log covers that time".into());
             }
             return import_room_message(context, room, id, message, row.get("tojidresource"), Some(&from));

@@ -70,7 +70,8 @@ fn config_form(row: &Row<'_>) -> Form {
     let field = |name: &str, values: Vec<String>| Field::new(&format!("muc#roomconfig_{name}"), values);
     let flags = FLAG_OPTIONS.iter().map(|(column, name)| field(name, vec![u8::from(row.flag(column)).to_string()]));
     let truncate = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
-    let texts = TEXT_OPTIONS.iter().filter_map(|(column, name)| Some(field(name, vec![truncate(row.clean_text(column)?)])));
+    let texts =
+        TEXT_OPTIONS.iter().filter_map(|(column, name)| Some(field(name, vec![truncate(row.clean_text(column)?)])));
     let broadcast = row.number("rolestobroadcast").unwrap_or(7);
     let roles =
         [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| broadcast & bit != 0);

@@ -52,7 +52,10 @@ impl Context<'_> {
     /// The listen addresses for a port property. Empty if the property `enabled_property` is false or the port is not positive.
     fn listen_addresses(&self, enabled_property: &str, port: &str, default: u16) -> Vec<String> {
         let port = self.property(port).map_or(Some(default), |port| port.parse().ok().filter(|port| *port > 0));
-        port.filter(|_| self.is_enabled(enabled_property, true)).map(|port: u16| format!("0.0.0.0:{port}")).into_iter().collect()
+        port.filter(|_| self.is_enabled(enabled_property, true))
+            .map(|port: u16| format!("0.0.0.0:{port}"))
+            .into_iter()
+            .collect()
     }
 }
 

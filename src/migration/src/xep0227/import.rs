@@ -65,8 +65,9 @@ impl Import<'_> {
             self.importer.progress.begin(self.total_bytes);
         }
         let mut reader = Reader::open(path)?;
-        let root =
-            reader.next_child()?.filter(|root| [NS_PIE, LEGACY_NS_PIE].contains(&root.namespace()) || self.include_depth > 0);
+        let root = reader
+            .next_child()?
+            .filter(|root| [NS_PIE, LEGACY_NS_PIE].contains(&root.namespace()) || self.include_depth > 0);
         let root = root
             .ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
         self.import_element(&mut reader, path, &root, host)?;

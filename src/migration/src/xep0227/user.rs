@@ -34,7 +34,12 @@ struct PendingUser {
     is_from_vesta: bool,
 }
 
-pub(super) fn import(importer: &mut Importer, reader: &mut Reader, account: &BareJid, start_element: &Element) -> Result<()> {
+pub(super) fn import(
+    importer: &mut Importer,
+    reader: &mut Reader,
+    account: &BareJid,
+    start_element: &Element,
+) -> Result<()> {
     // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
     reader.modified = importer.previous_creation_time(account).unwrap_or(reader.modified);
     if !importer.create("accounts", account, account.as_str(), reader.modified)? {

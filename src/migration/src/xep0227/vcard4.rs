@@ -38,8 +38,9 @@ pub(super) fn to_vcard_temp(card: &Element) -> Element {
     let field = |name, text: &str| Element::new(ns::VCARD, name).with_text(text);
     let convert = |property: &Element| {
         if matches!(property.name(), "n" | "adr") {
-            let part =
-                |part: &Element| Some(field(NAME_AND_ADDRESS_PARTS.iter().find(|(name, _)| *name == part.name())?.1, &part.text()));
+            let part = |part: &Element| {
+                Some(field(NAME_AND_ADDRESS_PARTS.iter().find(|(name, _)| *name == part.name())?.1, &part.text()))
+            };
             return Some(
                 Element::new(ns::VCARD, &property.name().to_uppercase())
                     .with_children(property.children().filter_map(part)),

@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY_KEY, Listing, LEGACY_MODERATION, ROOM_KEY, Room, TOMBSTONES};
+use super::room::{DIRECTORY_KEY, LEGACY_MODERATION, Listing, ROOM_KEY, Room, TOMBSTONES};
 use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
@@ -158,7 +158,8 @@ pub(super) fn info(
 ) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(RESERVED_NICK_NODE) {
         let nick = room.reserved_nick(requester).map(|nick| Identity::new("conference", "text").with_name(nick));
-        let info = Info { node: Some(RESERVED_NICK_NODE.into()), identities: nick.into_iter().collect(), ..Info::default() };
+        let info =
+            Info { node: Some(RESERVED_NICK_NODE.into()), identities: nick.into_iter().collect(), ..Info::default() };
         return Ok(info.to_element());
     }
     if payload.attribute("node") == Some(ns::MUC_TRAFFIC) {

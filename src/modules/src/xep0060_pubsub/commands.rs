@@ -57,14 +57,15 @@ pub(super) fn declare(declarations: &mut Declarations) {
         "Subscriptions",
         subscriptions,
     );
-    declarations.command(
-        "pubsub.items",
-        "GET /domains/{domain}/nodes/{node}/items",
-        Operator,
-        "Items. Lists the last 50.",
-        items,
-    )
-    .effect = Effect::AuditedRead;
+    declarations
+        .command(
+            "pubsub.items",
+            "GET /domains/{domain}/nodes/{node}/items",
+            Operator,
+            "Items. Lists the last 50.",
+            items,
+        )
+        .effect = Effect::AuditedRead;
     declarations.command(
         "pubsub.purge",
         "DELETE /domains/{domain}/nodes/{node}/items",
@@ -96,7 +97,13 @@ impl Node {
         optional(call.send_iq(&entity, is_set, request).await)?.ok_or_else(|| missing(format!("node {:?}", self.node)))
     }
 
-    async fn send_owner_request(&self, call: &Call, is_set: bool, verb: &str, child: Option<Element>) -> Result<Element> {
+    async fn send_owner_request(
+        &self,
+        call: &Call,
+        is_set: bool,
+        verb: &str,
+        child: Option<Element>,
+    ) -> Result<Element> {
         let verb = Element::new(ns::PUBSUB_OWNER, verb).with("node", &self.node).with_children(child);
         self.send(call, is_set, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(verb)).await
     }

@@ -217,7 +217,8 @@ impl Transaction<'_> {
             (node.options.capped_number("max_items", limits.items_max), unexpired_positions(node, context.now()));
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
         let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
-        let unexpired = node.index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
+        let unexpired =
+            node.index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
             && ((keeps_all && count > max_items)
                 || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
@@ -226,9 +227,8 @@ impl Transaction<'_> {
         self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
         self.keep_newest(name, max_items.min(unexpired))?;
         if is_full {
-            return Err(
-                error(Condition::Conflict, "node-full").with_text(format!("The node can hold at most {max_items} items."))
-            );
+            return Err(error(Condition::Conflict, "node-full")
+                .with_text(format!("The node can hold at most {max_items} items.")));
         }
         self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(all))
     }
@@ -259,8 +259,10 @@ impl Transaction<'_> {
                 .state
                 .bytes
                 .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
-            self.changes
-                .push(Change::ItemsRemove { collection: item_collection(name), positions: first.position..=last.position });
+            self.changes.push(Change::ItemsRemove {
+                collection: item_collection(name),
+                positions: first.position..=last.position,
+            });
             self.changed_item_nodes.insert(name.to_owned());
         }
         Ok(())
@@ -330,7 +332,9 @@ impl Transaction<'_> {
             return Err(unsupported("persistent-items"));
         }
         self.clear(name)?;
-        self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name)).await.map(|()| None)
+        self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name))
+            .await
+            .map(|()| None)
     }
 
     pub(super) async fn retrieve(

@@ -20,7 +20,8 @@ use crate::refusal::Refusal;
 pub(super) const INSTANT_NODE_ATTRIBUTE: &str = "instant";
 
 pub(super) fn too_many_nodes(limit: u64, quota_subject: &str) -> Refusal {
-    error(Condition::NotAllowed, "max-nodes-exceeded").with_text(format!("{quota_subject} can have at most {limit} nodes."))
+    error(Condition::NotAllowed, "max-nodes-exceeded")
+        .with_text(format!("{quota_subject} can have at most {limit} nodes."))
 }
 
 impl Transaction<'_> {
@@ -104,8 +105,11 @@ impl Transaction<'_> {
         }
         let Some(form) = submitted_form(Some(request.verb))? else { return Ok(None) };
         let options = node.options.with_form_applied(&form)?.check_limits(&self.profile.limits)?;
-        let max_items =
-            if options.is_enabled("persist_items") { options.capped_number("max_items", self.profile.limits.items_max) } else { 0 };
+        let max_items = if options.is_enabled("persist_items") {
+            options.capped_number("max_items", self.profile.limits.items_max)
+        } else {
+            0
+        };
         let values = options.is_enabled("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
         let is_announced = options.is_enabled("notify_config");
         self.load_index(context, name).await?;

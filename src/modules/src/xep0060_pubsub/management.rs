@@ -34,10 +34,13 @@ impl Transaction<'_> {
             label: Some(label.into()),
             ..Field::new(name, [value])
         };
-        let form = Form { title: Some("Subscription request".into()), ..Form::of_type(FormKind::Form, AUTHORIZATION_FORM_TYPE) }
-            .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
-            .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
-            .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
+        let form = Form {
+            title: Some("Subscription request".into()),
+            ..Form::of_type(FormKind::Form, AUTHORIZATION_FORM_TYPE)
+        }
+        .with(field("pubsub#node", FieldKind::TextSingle, "Node", name))
+        .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
+        .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
         let owners = self.owners(name)?;
         self.notify(name, MessageType::Normal, &[form.to_element()], owners);
         Ok(())

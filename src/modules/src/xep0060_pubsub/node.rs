@@ -92,8 +92,9 @@ impl Subscription {
 
 impl Member {
     pub(super) fn to_element(&self, node: &str) -> Element {
-        let subscription =
-            |it: &Subscription| it.to_element("", None).with_optional("muted", (!it.delivery_enabled).then_some("true"));
+        let subscription = |it: &Subscription| {
+            it.to_element("", None).with_optional("muted", (!it.delivery_enabled).then_some("true"))
+        };
         let element = Element::new("", "node").with("name", node).with("affiliation", self.affiliation.name());
         element.with_children(self.subscriptions.iter().map(subscription))
     }

@@ -151,13 +151,17 @@ impl Options {
         let wanted = self.with_form_applied(form)?;
         for field in form.fields.iter().filter(|field| field.name.as_deref().is_some_and(|name| name != "FORM_TYPE")) {
             let is_met = field_definition(field).is_some_and(|(name, kind, ..)| match (*name, kind) {
-                ("max_items", _) => self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max),
+                ("max_items", _) => {
+                    self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max)
+                }
                 (_, Kind::Texts | Kind::Jids) => self.list(name) == wanted.list(name),
                 _ => self.get(name) == wanted.get(name),
             });
             if !is_met {
-                let text =
-                    format!("The node's configuration does not match the publish option {}.", field.name.as_deref().unwrap_or_default());
+                let text = format!(
+                    "The node's configuration does not match the publish option {}.",
+                    field.name.as_deref().unwrap_or_default()
+                );
                 return Err(error(Condition::Conflict, "precondition-not-met").with_text(text));
             }
         }

@@ -131,8 +131,9 @@ impl Pubsub {
         if !pubsub.is(ns::PUBSUB, "pubsub") || verb(&pubsub).is_none_or(|verb| verb.name() != "create") {
             return false;
         }
-        let create =
-            Element::new(ns::PUBSUB, "create").with("node", hash_name(&context.stanza_key())).with(INSTANT_NODE_ATTRIBUTE, "true");
+        let create = Element::new(ns::PUBSUB, "create")
+            .with("node", hash_name(&context.stanza_key()))
+            .with(INSTANT_NODE_ATTRIBUTE, "true");
         let pubsub = Element::new(ns::PUBSUB, "pubsub")
             .with_child(create)
             .with_children(pubsub.take_child(ns::PUBSUB, "configure"));
@@ -243,8 +244,11 @@ impl Pubsub {
             for node in parse_stored_xml(&value)?.children().map(Node::parse) {
                 let (name, node) = node?;
                 let member = members.get(&name).cloned().unwrap_or_default();
-                let access =
-                    access::read_access(member.affiliation, node.options.access_model(), !member.subscriptions.is_empty());
+                let access = access::read_access(
+                    member.affiliation,
+                    node.options.access_model(),
+                    !member.subscriptions.is_empty(),
+                );
                 if matches!(access, Access::Granted | Access::NeedsApproval) || self.is_administrator(context, from) {
                     nodes.push((name, title(&node)));
                 }

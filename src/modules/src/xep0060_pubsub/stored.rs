@@ -8,7 +8,7 @@ use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::access::Affiliation;
-use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, item_collection, creator_key, member_key};
+use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, creator_key, item_collection, member_key};
 use super::{Item, Profile};
 use crate::entity::parse_stored_xml;
 

@@ -140,7 +140,9 @@ impl Transaction<'_> {
                 Err(error(Condition::NotAcceptable, "invalid-subid"))
             }
             Some(subscription) => Ok(subscription.clone()),
-            None if request.is_retransmitted && request.verb.name() == "unsubscribe" => Ok(Subscription::new(jid, false)),
+            None if request.is_retransmitted && request.verb.name() == "unsubscribe" => {
+                Ok(Subscription::new(jid, false))
+            }
             None => Err(cancel_error(Condition::UnexpectedRequest, "not-subscribed")),
         }
     }

@@ -146,7 +146,8 @@ impl<'p> Transaction<'p> {
         let pubsub =
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
         let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
-        let request = &Request { from, pubsub: &pubsub, verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
+        let request =
+            &Request { from, pubsub: &pubsub, verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
         let (is_owner_request, is_set) =
             (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.overhead());

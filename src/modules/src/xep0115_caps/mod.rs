@@ -303,6 +303,8 @@ impl Hook<IqResponse> for CapsQuery {
 pub(crate) fn interests_by_session(context: &Context<'_>) -> Vec<(Arc<Session>, Interests)> {
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     available
-        .filter_map(|session| session_caps(context, session.key.number).map(|cached_caps| (session, cached_caps.interests.clone())))
+        .filter_map(|session| {
+            session_caps(context, session.key.number).map(|cached_caps| (session, cached_caps.interests.clone()))
+        })
         .collect()
 }

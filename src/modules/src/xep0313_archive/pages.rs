@@ -130,8 +130,11 @@ impl QueryHandler {
                 limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 },
                 ..store_query.clone()
             };
-            let mut found =
-                context.store().log_search(owner, text, &search_query).await?.ok_or(Condition::FeatureNotImplemented)?;
+            let mut found = context
+                .store()
+                .log_search(owner, text, &search_query)
+                .await?
+                .ok_or(Condition::FeatureNotImplemented)?;
             found.retain(|id| store_query.ids.as_ref().is_none_or(|named| named.contains(id)));
             store_query.ids = Some(found);
         }
@@ -172,7 +175,8 @@ impl QueryHandler {
         }
         let after_ids = [query.after_id.as_ref(), after];
         let before_ids = [query.before_id.as_ref(), before];
-        let requested_ids: Vec<_> = [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
+        let requested_ids: Vec<_> =
+            [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
         let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
         self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(id)).await?;
         Ok(StoredQuery {

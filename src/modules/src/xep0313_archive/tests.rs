@@ -721,5 +721,10 @@ fn forged_stanza_id_is_stripped_at_the_edge() {
     let mut stanza = Envelope::read_standalone(forged.as_bytes()).expect("XML");
     assert_eq!(stanza.strip_server_asserted(|by| by.domain() == "example.com").ok(), Some(1));
     let remaining_content = String::from_utf8_lossy(&stanza.content).into_owned();
-    assert!(!remaining_content.contains("forged") && remaining_content.contains("theirs") && remaining_content.contains("o1"), "{remaining_content}");
+    assert!(
+        !remaining_content.contains("forged")
+            && remaining_content.contains("theirs")
+            && remaining_content.contains("o1"),
+        "{remaining_content}"
+    );
 }

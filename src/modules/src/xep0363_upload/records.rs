@@ -71,7 +71,8 @@ impl Record {
 
     /// T43: a slot is bound to its name, size and media type.
     fn check_upload(&self, request: &Element) -> Result<(), StanzaError> {
-        let without_parameters = |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
+        let without_parameters =
+            |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
         let refuse = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
         if request.attribute("name") != Some(&self.name) {
             return Err(Condition::ItemNotFound.into());

@@ -124,7 +124,10 @@ impl Invitations {
                 if account.is_some() { ";ibr=y" } else { "" }
             ),
             (None, Some(name)) => {
-                format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(&format!("{name}@{host}"), URI_ESCAPE_SET))
+                format!(
+                    "xmpp:{}?register;preauth={token}",
+                    utf8_percent_encode(&format!("{name}@{host}"), URI_ESCAPE_SET)
+                )
             }
             (None, None) => format!("xmpp:{}?register;preauth={token}", utf8_percent_encode(host, URI_ESCAPE_SET)),
         };

@@ -380,7 +380,8 @@ impl Router {
         let Some(meta) = self.meta() else { return Admission::Redirect(None) };
         if let Some((their_cluster, node)) = request.member {
             if their_cluster != cluster {
-                let reason = format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
+                let reason =
+                    format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
                 return Admission::Refused(reason);
             }
             if meta.read(|machine| machine.0.was_removed(node)) {

@@ -319,12 +319,14 @@ impl Placer {
             &router_infos(state, &view.members.iter().map(|it| it.node).collect::<Vec<_>>()),
         )
         .await;
-        for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard)) {
+        for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard))
+        {
             let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
             // Prefer one of the shard's voters, which has its surviving state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
             let candidates = view.members.iter().filter(|it| !it.lost && (!it.leaving || is_voter(it.node)));
-            let Some(target_node) = candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
+            let Some(target_node) =
+                candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
             else {
                 return Ok(());
             };

@@ -49,7 +49,11 @@ impl Router {
         let voter_shards: Vec<ShardId> = meta.read(|machine| {
             machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
         });
-        match voter_shards.iter().filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up())).count() {
+        match voter_shards
+            .iter()
+            .filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up()))
+            .count()
+        {
             0 => {
                 self.readiness.has_caught_up.store(true, Ordering::Relaxed);
                 None

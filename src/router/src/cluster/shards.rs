@@ -256,7 +256,10 @@ async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, Adm
     let successor = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
     if let Some(successor) = successor {
         if !can_take_over(router, successor).await {
-            return Err(AdministrationError::Unavailable(format!("{} is unreachable or shutting down", successor.name)));
+            return Err(AdministrationError::Unavailable(format!(
+                "{} is unreachable or shutting down",
+                successor.name
+            )));
         }
         group.transfer_leadership(successor.node, suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
         router.metrics.count_leadership_transfer();
@@ -276,7 +279,8 @@ async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
 pub async fn hand_over(router: &Router) {
     router.set_stopping();
     let shards = router.led_shards();
-    let shards = futures_util::future::join_all(shards.iter().map(|shard_leader| hand_over_shard(router.node(), shard_leader)));
+    let shards =
+        futures_util::future::join_all(shards.iter().map(|shard_leader| hand_over_shard(router.node(), shard_leader)));
     tokio::join!(shards, async {
         if let Some(meta) = router.meta() {
             hand_over_meta(meta).await;
@@ -292,7 +296,12 @@ pub(crate) async fn hand_over_shard(own_node: NodeId, shard_leader: &Arc<ShardLe
     successors.sort_by_key(|successor| shard_leader.state.group.time_since_reply(*successor).unwrap_or(Duration::MAX));
     for successor in successors {
         let span = info_span!("hand over a shard", vesta.shard = shard_leader.shard.0, vesta.successor = successor.0);
-        match shard_leader.state.group.transfer_leadership(successor, suspend_and_await_acks(shard_leader)).instrument(span).await
+        match shard_leader
+            .state
+            .group
+            .transfer_leadership(successor, suspend_and_await_acks(shard_leader))
+            .instrument(span)
+            .await
         {
             Ok(()) | Err(ChangeError::NotLeader(_)) => return shard_leader.wait_until_forwarded().await,
             Err(error) => {

@@ -203,11 +203,8 @@ impl QueueTask {
         if is_stored && let Err(error) = Box::pin(self.journal.prepare()).await {
             return self.handle_store_error(routed, error);
         }
-        if !if is_stored {
-            self.has_room_to_store(&routed.stanza)
-        } else {
-            self.window.admits_unstored(&routed.stanza)
-        } {
+        if !if is_stored { self.has_room_to_store(&routed.stanza) } else { self.window.admits_unstored(&routed.stanza) }
+        {
             crate::metrics::queues::PEER.record_overflow();
             return self.refuse(
                 routed,
@@ -300,7 +297,7 @@ impl QueueTask {
             // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
             if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
                 let error = StanzaError::new(Condition::PolicyViolation)
-                    .with_text("That server refuses a stanza of this size.");
+                    .with_text("The stanza exceeds the remote server's size limit.");
                 self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &oversized.stanza));
             }
         }
@@ -428,7 +425,8 @@ impl QueueTask {
         if self.dialing.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
-        let is_needed = self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
+        let is_needed =
+            self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
         if !is_needed
             || self.is_component()
             || !self.streams.is_empty()

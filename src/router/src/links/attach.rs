@@ -221,8 +221,14 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             high_water_marks,
             ..
         } => {
-            let progress =
-                SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks };
+            let progress = SessionProgress {
+                received,
+                delivered,
+                accepted,
+                sent,
+                received_messages: received_messages,
+                high_water_marks,
+            };
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {
@@ -334,7 +340,9 @@ fn handle_announce(
         state.record(key).is_some_and(|record| record.session.jid == *jid && record.manager == handle.name)
     });
     if !is_known {
-        let Some(session) = leader.failover.lost_session_placeholder(key, jid) else { return answer(Announced::Unknown) };
+        let Some(session) = leader.failover.lost_session_placeholder(key, jid) else {
+            return answer(Announced::Unknown);
+        };
         return leader.submit_or_refuse(jid, Work::LostSessionAnnounced { session, manager: handle.clone() });
     }
     if leader.failover.drop_from_manager(key, handle) {

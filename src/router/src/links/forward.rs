@@ -91,8 +91,10 @@ impl Forwarder {
     }
 
     fn submit_next(&mut self, local_leader: &Arc<ShardLeader>) -> SendOutcome {
-        let is_taken =
-            self.lanes.take_next_for_local_leader(&**local_leader).is_some_and(|forward| local_leader.accept_forward(forward));
+        let is_taken = self
+            .lanes
+            .take_next_for_local_leader(&**local_leader)
+            .is_some_and(|forward| local_leader.accept_forward(forward));
         if is_taken { SendOutcome::Dispatched } else { SendOutcome::Blocked }
     }
 

@@ -11,8 +11,8 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, StanzaError, StanzaType};
 
 use crate::router::Router;
-use crate::routing::forward_replies::ForwardReplies;
 use crate::routing::account_overloaded_error;
+use crate::routing::forward_replies::ForwardReplies;
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 use crate::shard::leader::{SubmitError, Work};
 

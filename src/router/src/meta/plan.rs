@@ -180,7 +180,8 @@ impl<'a> Planner<'a> {
         for (shard, replicas) in self.shards() {
             let is_moving = !replicas.next.is_empty();
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
-            let is_stuck = replicas.next.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
+            let is_stuck =
+                replicas.next.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
             if if is_moving { !is_stuck } else { !self.can_start_move() } {
                 continue;
             }
@@ -242,7 +243,8 @@ impl<'a> Planner<'a> {
             let idle = self.shards().filter(|(shard, replicas)| {
                 replicas.next.is_empty() && !planned.contains(shard) && self.has_quorum(&replicas.voters)
             });
-            let best = idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
+            let best =
+                idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
             let Some((_, shard, to)) = best else { return };
             self.add_move(shard, &self.view.shards[shard.0 as usize], to);
         }
@@ -261,15 +263,23 @@ impl<'a> Planner<'a> {
         shard: ShardId,
         replicas: &ShardReplicas,
     ) -> impl Iterator<Item = (SwapGain, ShardId, Vec<NodeId>)> {
-        let reachable = replicas.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
-        let pairs = reachable.flat_map(|old_voter| self.candidates(&replicas.voters).map(move |new_voter| (old_voter, new_voter)));
+        let reachable =
+            replicas.voters.iter().copied().filter(|node| self.is_reachable(*node) && self.is_staying(*node));
+        let pairs = reachable
+            .flat_map(|old_voter| self.candidates(&replicas.voters).map(move |new_voter| (old_voter, new_voter)));
         pairs.filter_map(move |(old_voter, new_voter)| {
             let rest: Vec<_> = replicas.voters.iter().copied().filter(|node| *node != old_voter).collect();
-            let zones = self.count_in_same_zone(old_voter, &rest) as isize - self.count_in_same_zone(new_voter, &rest) as isize;
+            let zones =
+                self.count_in_same_zone(old_voter, &rest) as isize - self.count_in_same_zone(new_voter, &rest) as isize;
             let load = self.loads[&old_voter] as isize - self.loads[&new_voter] as isize;
             // Swapping at a load difference of one would only reverse the imbalance.
             let is_better = zones > 0 || (zones == 0 && load > 1);
-            let gain = (zones, load, replicas.leader != Some(old_voter), rendezvous_score(shard, &self.members[&new_voter].name));
+            let gain = (
+                zones,
+                load,
+                replicas.leader != Some(old_voter),
+                rendezvous_score(shard, &self.members[&new_voter].name),
+            );
             is_better.then(|| (gain, shard, rest.into_iter().chain([new_voter]).collect()))
         })
     }

@@ -178,11 +178,7 @@ impl RouterMetrics {
             ("led_shards", "Shards that this router leads", &self.led_shards),
             ("sessions", "Sessions in the shards that this router leads", &self.sessions),
             ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.detached),
-            (
-                "sessions_hibernating",
-                "Detached sessions that are kept for push notifications",
-                &self.hibernating,
-            ),
+            ("sessions_hibernating", "Detached sessions that are kept for push notifications", &self.hibernating),
             ("managers", "Connection managers linked to this router", &self.managers),
             ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
         ];

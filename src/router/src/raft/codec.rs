@@ -202,7 +202,9 @@ fn check_version(version: u8) -> Result<(), DecodeError> {
 }
 
 fn put_bytes(out: &mut impl BufMut, bytes: &[u8]) {
-    out.put_u32_le(u32::try_from(bytes.len()).expect("the snapshot size is checked, and all other values are far smaller"));
+    out.put_u32_le(
+        u32::try_from(bytes.len()).expect("the snapshot size is checked, and all other values are far smaller"),
+    );
     out.put_slice(bytes);
 }
 

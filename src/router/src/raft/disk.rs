@@ -103,7 +103,8 @@ impl Disk {
     }
 
     fn database(&self) -> Result<Database, OpenError> {
-        let stopped = || OpenError::Io { directory: display_path(&self.directory), reason: "the host has stopped".to_owned() };
+        let stopped =
+            || OpenError::Io { directory: display_path(&self.directory), reason: "the host has stopped".to_owned() };
         self.database.lock().clone().ok_or_else(stopped)
     }
 }

@@ -87,7 +87,8 @@ impl<M: Machine> Group<M> {
         }
         wanted.extend(learners.iter().map(|router| router.node.0));
         let members = self.membership().members;
-        let obsolete_members: BTreeSet<_> = members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
+        let obsolete_members: BTreeSet<_> =
+            members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
         if !obsolete_members.is_empty() {
             self.change(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }

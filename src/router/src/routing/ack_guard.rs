@@ -219,7 +219,8 @@ impl AckGuard {
     /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
     pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
-        let Some(Frame { origin: Origin::Session { ingress, .. }, response: response_slot, .. }) = self.0.as_deref() else {
+        let Some(Frame { origin: Origin::Session { ingress, .. }, response: response_slot, .. }) = self.0.as_deref()
+        else {
             return false;
         };
         let is_own = ingress.session.number == session.number && ingress.epoch.0 == session.epoch;

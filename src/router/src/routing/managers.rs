@@ -526,7 +526,10 @@ mod tests {
         assert!(managers.is_lost(&name(1), start, much_later, grace));
         managers.forget_lost(much_later, grace);
         assert!(managers.known.lock().is_empty());
-        assert!(managers.is_lost(&name(1), start, much_later, grace), "a manager stays lost after its entry is removed");
+        assert!(
+            managers.is_lost(&name(1), start, much_later, grace),
+            "a manager stays lost after its entry is removed"
+        );
     }
 
     /// A delivery frame with a stored message.
@@ -582,7 +585,9 @@ mod tests {
         let links =
             [1, 2].map(|incarnation| Arc::new(ManagerHandle::new(name(incarnation), mpsc::channel(1).0, false)));
         links.iter().for_each(|link| managers.attach(link.clone(), now));
-        assert!(links.iter().all(|link| managers.is_newest_link(link) && !managers.is_lost(&link.name, now, now, grace)));
+        assert!(
+            links.iter().all(|link| managers.is_newest_link(link) && !managers.is_lost(&link.name, now, now, grace))
+        );
         managers.detach(&links[0], now);
         assert!(managers.is_lost(&name(1), now, now, grace), "a superseded process gets no grace period");
     }

@@ -4,16 +4,16 @@
 //! |---|---|
 //! | `core`, `leaders` | the shared state; the leader of each shard |
 //! | `stanzas`, `commands` | routing and bouncing stanzas; routing administrators' commands |
-//! | `ack_guard`, `answers` | tracks a frame until its work is done; acks it to the router that forwarded it |
+//! | `ack_guard`, `forward_replies` | tracks a frame until its work is done; acks it to the router that forwarded it |
 //! | `lanes`, `lane`, `queued` | the queues for other shards, their order and their timeouts |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers` | the frames queued for connection managers |
 
 mod ack_guard;
-pub mod forward_replies;
 mod broadcast;
 pub mod commands;
 mod core;
+pub mod forward_replies;
 pub mod lane;
 pub mod lanes;
 mod leaders;

@@ -86,7 +86,8 @@ impl BacklogFixture {
     async fn new() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        let (sender, recipient) =
+            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&sender, None).await;
         let large = format!("<subject>{}</subject></message>", "x".repeat(40_000));
         let ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
@@ -160,7 +161,8 @@ impl PhoneFixture {
     async fn with_negative_priority() -> Self {
         let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        let (sender, recipient) =
+            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sending = manager.bind_as(&sender, None).await;
         let session = manager.bind_as(&recipient, Some("phone")).await;
         manager.send_xml(session, "<presence><priority>-1</priority></presence>");
@@ -221,7 +223,8 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) =
+        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     first.send_xml(sending, &chat(&recipient, "1"));
     first.send_xml(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
@@ -251,7 +254,8 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
     let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
     let mut first = Manager::attach(&world, "cm-1").await;
     let mut second = Manager::attach(&world, "cm-2").await;
-    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) =
+        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     // More than one flush batch.
     let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();

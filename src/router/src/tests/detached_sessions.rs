@@ -194,7 +194,8 @@ async fn setup_detached_phone_and_desktop(messages: usize) -> (Manager, SessionI
     let offline = xep0160_offline::OfflineMessages::new(&Default::default());
     let world = World::with_modules(vec![Arc::new(offline), archive()]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) =
+        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     let sender_session = manager.bind_as(&sender, None).await;
     let phone = manager.bind_available(&recipient, "phone").await;
     manager.enable_resumption(phone, DIGEST).await;
@@ -239,7 +240,8 @@ impl DetachedPhone {
         let offline = xep0160_offline::OfflineMessages::new(&Default::default());
         let world = World::with_modules(vec![Arc::new(offline), module]).await;
         let mut manager = Manager::attach(&world, "cm-1").await;
-        let (romeo, juliet) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        let (romeo, juliet) =
+            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&romeo, None).await;
         let desktop = manager.bind_as(&juliet, Some("desktop")).await;
         manager.enable_resumption(desktop, DIGEST).await;

@@ -303,7 +303,8 @@ async fn partitioned_router_causes_no_elections() {
         }
         eventually("placement has converged", world.wait_until_settled()).await;
         let after = terms(&world);
-        let is_stable = terms_while_partitioned.iter().zip(&after).all(|(before, now)| *now <= before + EXTRA_TERMS_MAX);
+        let is_stable =
+            terms_while_partitioned.iter().zip(&after).all(|(before, now)| *now <= before + EXTRA_TERMS_MAX);
         assert!(is_stable, "mute: {is_one_way}: {terms_while_partitioned:?} have become {after:?}");
     }
 }
@@ -526,7 +527,8 @@ async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
     let leader = world.router(first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await);
     let pending = || {
         let shard_leader = leader.active_shard_leader(shard(&recipient))?;
-        let key = shard_leader.state.read(|state| state.by_number(recipient_session.number).map(|it| it.session.key))?;
+        let key =
+            shard_leader.state.read(|state| state.by_number(recipient_session.number).map(|it| it.session.key))?;
         Some(shard_leader.delivery.undelivered_ids(key, Sequence(0))).filter(|pending| !pending.is_empty())
     };
     eventually("the message store is read", async {

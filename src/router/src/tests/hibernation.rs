@@ -42,7 +42,8 @@ impl PushFixture {
         let world = World::with_modules(modules).await;
         let (mut phone_manager, mut manager) =
             (Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await);
-        let (juliet, romeo) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        let (juliet, romeo) =
+            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
         let (phone, romeo) =
             (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));

@@ -221,7 +221,8 @@ async fn bug_after_storing_a_message_affects_no_other_event() {
 async fn expired_archive_messages_are_pruned() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let (sender, recipient) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+    let (sender, recipient) =
+        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
     for number in 1..=1_234 {
         world.store_message(&recipient, number).await;
     }

@@ -119,7 +119,8 @@ async fn last_resumption_wins_and_earlier_streams_are_closed() {
     it.first.send_xml(it.session, &chat(&it.juliet, "a ghost"));
 
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let (session, _) = third.resume(&it.juliet, it.session.number, DIGEST, 1).await.expect("the second resumption succeeds");
+    let (session, _) =
+        third.resume(&it.juliet, it.session.number, DIGEST, 1).await.expect("the second resumption succeeds");
     assert_eq!(it.second.wait_closed(it.session).await, StreamCondition::Conflict);
     third.assert_no_stanzas(session).await;
     it.second.assert_no_stanzas(it.contact).await;
@@ -172,7 +173,8 @@ async fn close_during_resumption(leader: &ShardLeader, manager: &mut Manager, se
 async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let mut it = ResumptionFixture::new().await;
     let mut third = Manager::attach(&it.world, "cm-3").await;
-    let leader = it.world.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("the router leads the shard");
+    let leader =
+        it.world.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("the router leads the shard");
     // Her message to Romeo can't be forwarded for a while.
     let padua = it.world.router(ROUTER_NAMES[1]);
     let suspended = padua.active_shard_leader(it.contact.shard).expect("the router leads the shard");
@@ -286,7 +288,10 @@ async fn session_resumes_if_its_manager_dies_during_one_or_two_handovers() {
             let name = it.world.leader(shard).expect("a leader");
             let shard_leader = it.world.router(name).active_shard_leader(shard).expect("the leader");
             it.second
-                .process_frames_during("the shard is handed over", hand_over_shard(shard_leader.router.node(), &shard_leader))
+                .process_frames_during(
+                    "the shard is handed over",
+                    hand_over_shard(shard_leader.router.node(), &shard_leader),
+                )
                 .await;
             it.second.wait_for_new_leader(shard, name).await;
         }

@@ -37,7 +37,8 @@ impl RoomFixture {
         let world = World::with_modules(modules).await;
         let managers = [Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await];
         let jid = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
-        let is_led_by_first_router = |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(ROUTER_NAMES[0]);
+        let is_led_by_first_router =
+            |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(ROUTER_NAMES[0]);
         let room = (0..1000).map(jid).find(is_led_by_first_router).expect("Verona leads a shard");
         let mut fixture = Self { world, room, managers, occupants: Vec::new() };
         for name in ROUTER_NAMES {
@@ -118,7 +119,10 @@ impl RoomFixture {
     }
 
     fn unaccepted(&self) -> usize {
-        self.occupants.iter().map(|(manager_index, session, _)| self.managers[*manager_index].unaccepted(*session)).sum()
+        self.occupants
+            .iter()
+            .map(|(manager_index, session, _)| self.managers[*manager_index].unaccepted(*session))
+            .sum()
     }
 
     /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
@@ -298,7 +302,8 @@ async fn room_message_crosses_each_link_once() {
     // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
     // managers.
     let leader = |shard| fixture.world.leader(shard).expect("every shard has a leader");
-    let links: HashSet<_> = fixture.occupants.iter().map(|(manager_index, session, _)| (leader(session.shard), *manager_index)).collect();
+    let links: HashSet<_> =
+        fixture.occupants.iter().map(|(manager_index, session, _)| (leader(session.shard), *manager_index)).collect();
     let mut routers: HashSet<_> = links.iter().map(|(router, _)| *router).collect();
     routers.remove(leader(shard(&fixture.room)));
     let link_count = routers.len() as u64 + links.len() as u64;

@@ -84,8 +84,10 @@ async fn router_rediscovers_a_leader_without_an_election() {
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let router = world.router(ROUTER_NAMES[0]);
-    let remote_shard =
-        (0..SHARDS).map(ShardId).find(|shard| router.group(*shard).is_none()).expect("the router lacks a replica of some shard");
+    let remote_shard = (0..SHARDS)
+        .map(ShardId)
+        .find(|shard| router.group(*shard).is_none())
+        .expect("the router lacks a replica of some shard");
     let leader = router.leader(remote_shard);
     router.forget_leader(leader.node.expect("the leader is known"));
     assert!(!world.is_settled());

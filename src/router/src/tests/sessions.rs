@@ -160,7 +160,9 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
-    let leader = |session: SessionId| world.router(VERONA).active_shard_leader(session.shard).expect("the router leads the shard");
+    let leader = |session: SessionId| {
+        world.router(VERONA).active_shard_leader(session.shard).expect("the router leads the shard")
+    };
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
     manager.close_stream(leaving);
     manager.wait_all_accepted(leaving).await;
@@ -183,7 +185,8 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let verona = world.router(VERONA);
-    let guard = first_frame_guard(&verona.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
+    let guard =
+        first_frame_guard(&verona.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
     let private_message =
@@ -201,7 +204,8 @@ async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let accounts = world.accounts_led_by(VERONA).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let verona = world.router(VERONA);
-    let leaders = [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
+    let leaders =
+        [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
     let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
@@ -315,7 +319,11 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
     manager.assert_no_stanzas(contact).await;
-    assert_eq!(shard_leader.state.read(|state| state.all_departed().count()), 0, "the ended session is then removed from the state");
+    assert_eq!(
+        shard_leader.state.read(|state| state.all_departed().count()),
+        0,
+        "the ended session is then removed from the state"
+    );
 }
 
 /// P1: two sessions hold a message. The first ends without notification, and the second ends before the leader notices the first end. The

@@ -69,7 +69,8 @@ async fn message_acked_after_losing_the_recipient_manager_survives_leader_failur
     assert_eq!(replicated_unacked_count(&world, recipient_session), 3);
 
     world.kill(RECIPIENT_LEADER);
-    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
+    let (session, _) =
+        first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
     assert_eq!(first.next_ids(session, 3).await, ["1", "log-2", "3"]);
     first.assert_no_stanzas(session).await;
     eventually("the shard drops the replicated messages that a manager has received", async {
@@ -88,7 +89,8 @@ async fn message_in_transit_during_resumption_on_another_manager_survives_failov
     first.send_xml(sender_session, &chat(&recipient, "1"));
     tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     first.set_drop_deliveries(true);
-    let (session, _) = first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
+    let (session, _) =
+        first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
 
     world.kill(RECIPIENT_LEADER);
     first.wait_for_new_leader(session.shard, RECIPIENT_LEADER).await;

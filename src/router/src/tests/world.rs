@@ -537,7 +537,8 @@ impl World {
 
     /// Kills a router and discards its uncommitted writes to the store.
     pub(super) fn crash(&self, name: &str) {
-        let fences: Vec<_> = self.router(name).all_shard_leaders().iter().map(|shard_leader| shard_leader.state.fence).collect();
+        let fences: Vec<_> =
+            self.router(name).all_shard_leaders().iter().map(|shard_leader| shard_leader.state.fence).collect();
         self.kill(name);
         self.store.discard_held_writes(|fence| fences.contains(&fence));
     }

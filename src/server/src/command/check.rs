@@ -52,8 +52,9 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
         }
         for (service, domain, listeners) in records {
             let Some(port) = listeners.first().map(SocketAddr::port) else { continue };
-            let (status, detail) =
-                check_srv_record(&resolver, service, &domain, port, &host.domain).await.map_err(Failure::Unreachable)?;
+            let (status, detail) = check_srv_record(&resolver, service, &domain, port, &host.domain)
+                .await
+                .map_err(Failure::Unreachable)?;
             missing += usize::from(status == "missing");
             output::row([status, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
         }

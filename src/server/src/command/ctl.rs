@@ -296,8 +296,8 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
             }
         }
         SessionAction::Close { jid: address } => {
-            let address =
-                Jid::parse(address).map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
+            let address = Jid::parse(address)
+                .map_err(|error| Failure::Usage(format!("{address:?} is not an address: {error}")))?;
             let resource = address.resource().map(str::to_owned);
             run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource })
                 .await?;

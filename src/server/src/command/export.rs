@@ -39,7 +39,10 @@ enum TargetServer {
 }
 
 /// Writes a new file that only its owner may read. It is written under a temporary name and renamed when complete.
-fn write_new_file<T>(path: &Path, content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>) -> Result<T, Failure> {
+fn write_new_file<T>(
+    path: &Path,
+    content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>,
+) -> Result<T, Failure> {
     if path.exists() {
         return Err(Failure::Usage(format!("{} exists already", path.display())));
     }

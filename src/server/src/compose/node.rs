@@ -141,7 +141,8 @@ impl Node {
             cluster: Arc::new(NoPeersDialer),
         };
         let config = router::single_process_config(&self.settings);
-        let running_router = router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
+        let running_router =
+            router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         join(running_router.router.clone(), running_router.raft.clone()).await?;
         self.serve_socket(administration.clone())?;
@@ -223,7 +224,8 @@ impl Node {
         let console =
             Listeners::bind(&self.live, &self.data, self.engines.roles, &self.manager_certificates, &self.expiry)
                 .await?;
-        let (admin, url) = administration::start(&self.live, &self.engines, running_router, &self.data, console).await?;
+        let (admin, url) =
+            administration::start(&self.live, &self.engines, running_router, &self.data, console).await?;
         self.console = url.map(|url| (admin.clone(), url));
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
@@ -304,7 +306,13 @@ impl Node {
         Ok(())
     }
 
-    fn serve_grpc(&self, listener: TcpListener, security: Security, services: Services, running_router: &RunningRouter) {
+    fn serve_grpc(
+        &self,
+        listener: TcpListener,
+        security: Security,
+        services: Services,
+        running_router: &RunningRouter,
+    ) {
         let (stop, failed) = (self.stop.clone(), running_router.router.cancel.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve(listener, security, services, stop).await {

@@ -48,6 +48,7 @@ pub fn watch_router(health: &Health, running_router: &RunningRouter) {
 pub fn watch_manager(health: &Health, manager: &Handle, settings_received: CancellationToken) {
     let is_ready = manager.readiness();
     health.set("clients", move || {
-        (!is_ready() || !settings_received.is_cancelled()).then(|| "draining, or not linked to the shard leaders".into())
+        (!is_ready() || !settings_received.is_cancelled())
+            .then(|| "draining, or not linked to the shard leaders".into())
     });
 }

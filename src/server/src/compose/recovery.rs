@@ -23,7 +23,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub async fn write_heartbeats(running_router: RunningRouter) {
     loop {
         // Readers only check whether the value changes, so clocks need not agree.
-        if let Err(error) = running_router.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await {
+        if let Err(error) =
+            running_router.store.set_deployment_secret(HEARTBEAT_KEY, &clock::now().0.to_be_bytes()).await
+        {
             tracing::debug!(%error, "cannot write the cluster heartbeat");
         }
         sleep(HEARTBEAT_INTERVAL).await;
@@ -78,6 +80,9 @@ impl ClusterLiveness {
         let Some(bootstrap_marker) = running_router.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else {
             return Ok(None);
         };
-        Ok(Some(Self { bootstrap_marker, heartbeat: running_router.store.find_deployment_secret(HEARTBEAT_KEY).await? }))
+        Ok(Some(Self {
+            bootstrap_marker,
+            heartbeat: running_router.store.find_deployment_secret(HEARTBEAT_KEY).await?,
+        }))
     }
 }

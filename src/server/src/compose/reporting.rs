@@ -50,7 +50,7 @@ impl Reporter {
             let first = directives.iter().find(|it| !it.settings_hash.is_empty());
             if let Some(Directive { settings_hash, settings: Some(new), .. }) = first {
                 if let Err(error) = self.apply(new, &mut effective) {
-                    tracing::error!(%error, "the run-time settings do not fit this node's configuration; correct them in the console");
+                    tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
                 }
                 self.apply_bans(new, entries.as_deref()).await;
                 (hash, entries) = (settings_hash.clone(), Some(new.clone()));

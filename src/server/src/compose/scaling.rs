@@ -46,7 +46,9 @@ impl StatefulSet {
                 }
                 Ok(ordinals) => {
                     tracing::info!(size = replica_count(&ordinals), "setting the cluster size from the StatefulSet");
-                    run_cluster_command(&running_router, ClusterCommand::Resize { size: replica_count(&ordinals) }).await.err()
+                    run_cluster_command(&running_router, ClusterCommand::Resize { size: replica_count(&ordinals) })
+                        .await
+                        .err()
                 }
                 Err(error) => Some(error.to_string()),
             };

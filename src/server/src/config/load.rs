@@ -474,7 +474,10 @@ mod tests {
             ("VESTA_REDIS_PORT_6379_TCP_PROTO", "tcp"),
         ];
         assert_eq!(load_text("", &links), Ok(Settings::default()));
-        assert!(load_text("", &[("VESTA_PORT", "5222")]).is_err(), "a plain port number is not a Kubernetes service link");
+        assert!(
+            load_text("", &[("VESTA_PORT", "5222")]).is_err(),
+            "a plain port number is not a Kubernetes service link"
+        );
     }
 
     #[test]

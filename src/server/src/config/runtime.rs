@@ -114,7 +114,8 @@ fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
 /// # Errors
 /// The result is invalid.
 pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
-    let added_hosts = entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
+    let added_hosts =
+        entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes = |scope: &str| {
         Vec::from_iter(
             entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)),
@@ -131,7 +132,9 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let mut table = file.explicit.0.clone();
     table.insert(
         "hosts".into(),
-        Value::Array(file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope)).map(host).collect()),
+        Value::Array(
+            file.hosts.iter().map(|host| &host.domain).chain(added_hosts.map(|it| &it.scope)).map(host).collect(),
+        ),
     );
     changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
     for entry in entries.iter().filter(|it| PLUGIN_LISTS.contains(&it.key.as_str())) {
@@ -185,7 +188,12 @@ pub fn describe(
         source: Source::File,
         description: "The service's subdomain. Only the configuration file can change it.".into(),
     });
-    Ok(RUNTIME_KEYS.iter().filter(|(key, _)| domain.is_none() || is_per_host(key)).map(setting).chain(file_only_settings).collect())
+    Ok(RUNTIME_KEYS
+        .iter()
+        .filter(|(key, _)| domain.is_none() || is_per_host(key))
+        .map(setting)
+        .chain(file_only_settings)
+        .collect())
 }
 
 #[cfg(test)]

@@ -19,7 +19,8 @@ pub(super) fn apply(
     keys: &[Vec<String>],
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
-    let is_override = |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_kubernetes_service_variable(name, value);
+    let is_override =
+        |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_kubernetes_service_variable(name, value);
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
     variables.sort_by_cached_key(|(name, _)| (current_name(name).is_none(), name.clone()));
     for (name, value) in variables {

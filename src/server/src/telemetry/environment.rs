@@ -62,13 +62,18 @@ impl Export {
         let mut variables =
             Variables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
         let invalid = |receiver: &String| TelemetryError::Receiver { receiver: receiver.clone() };
-        let configured = settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
+        let configured =
+            settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
         let is_disabled = variables.get("OTEL_SDK_DISABLED", "true or false", parse_boolean) == Some(true);
         let [traces, metrics, logs] = ["traces", "metrics", "logs"].map(|signal| {
             variables.destination(signal, configured.as_ref(), settings.protocol).filter(|_| !is_disabled)
         });
         let ratio = variables.sampling_ratio(settings.trace_ratio);
-        variables.get("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", "cumulative", choice_parser(&[("cumulative", ())]));
+        variables.get(
+            "OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE",
+            "cumulative",
+            choice_parser(&[("cumulative", ())]),
+        );
         let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", parse_milliseconds);
         let [span_queue, log_queue] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
             let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
@@ -139,8 +144,12 @@ impl Variables {
             timeout: self
                 .exporter_option(signal, "TIMEOUT", "a number of milliseconds", parse_milliseconds)
                 .unwrap_or(DEFAULT_TIMEOUT),
-            gzip: self.exporter_option(signal, "COMPRESSION", "gzip or none", choice_parser(&[("gzip", true), ("none", false)]))
-                == Some(true),
+            gzip: self.exporter_option(
+                signal,
+                "COMPRESSION",
+                "gzip or none",
+                choice_parser(&[("gzip", true), ("none", false)]),
+            ) == Some(true),
             ca,
             identity,
         })
@@ -154,15 +163,23 @@ impl Variables {
     ) -> Option<(Url, OtlpProtocol)> {
         use OtlpProtocol::{Grpc, Http};
         let signal_uppercase = signal.to_uppercase();
-        let exporter =
-            self.get(&format!("OTEL_{signal_uppercase}_EXPORTER"), "otlp or none", choice_parser(&[("otlp", true), ("none", false)]));
+        let exporter = self.get(
+            &format!("OTEL_{signal_uppercase}_EXPORTER"),
+            "otlp or none",
+            choice_parser(&[("otlp", true), ("none", false)]),
+        );
         let protocols = choice_parser(&[("grpc", Grpc), ("http/protobuf", Http)]);
         let protocol = self.exporter_option(signal, "PROTOCOL", "grpc or http/protobuf", protocols).or(protocol);
-        let scheme =
-            if self.exporter_option(signal, "INSECURE", "true or false", parse_boolean) == Some(true) { "http" } else { "https" };
-        let url =
-            |text: &str| if text.contains("://") { parse_http_url(text) } else { parse_http_url(&format!("{scheme}://{text}")) };
-        let per_signal = self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
+        let scheme = if self.exporter_option(signal, "INSECURE", "true or false", parse_boolean) == Some(true) {
+            "http"
+        } else {
+            "https"
+        };
+        let url = |text: &str| {
+            if text.contains("://") { parse_http_url(text) } else { parse_http_url(&format!("{scheme}://{text}")) }
+        };
+        let per_signal =
+            self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
         let has_path = per_signal.is_some();
         // `telemetry.otlp` defaults to gRPC, and the specification's variables to HTTP.

@@ -45,8 +45,14 @@ impl Collector for ProcessCollector {
         gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
         if let Some(stat) = read("/proc/self/stat").and_then(|text| stat(&text)) {
             counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
-            let start_time = read("/proc/stat").and_then(|text| boot_time(&text)).map(|start_time| start_time + stat.start_seconds);
-            gauge(encoder, "process_start_time_seconds", "Start time of the process, in seconds since 1970.", start_time)?;
+            let start_time =
+                read("/proc/stat").and_then(|text| boot_time(&text)).map(|start_time| start_time + stat.start_seconds);
+            gauge(
+                encoder,
+                "process_start_time_seconds",
+                "Start time of the process, in seconds since 1970.",
+                start_time,
+            )?;
             let age =
                 read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
             gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;

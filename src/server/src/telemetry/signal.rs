@@ -245,7 +245,12 @@ mod tests {
         });
         let output = lines.text();
         let [outage_line, recovery_line] = *output.lines().collect::<Vec<_>>() else { panic!("{output}") };
-        assert!(outage_line.contains("WARN") && outage_line.contains("http://sink") && outage_line.contains("error=refused"), "{outage_line}");
+        assert!(
+            outage_line.contains("WARN")
+                && outage_line.contains("http://sink")
+                && outage_line.contains("error=refused"),
+            "{outage_line}"
+        );
         assert!(recovery_line.contains("INFO") && recovery_line.contains("recovered"), "{recovery_line}");
         assert_eq!((signal.exported.get(), signal.dropped.get()), (5, 5));
     }

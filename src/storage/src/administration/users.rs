@@ -85,7 +85,11 @@ fn read_user(row: &Record) -> Result<StoredUser, StoreError> {
 impl SqlStore {
     /// Looks up one account.
     pub async fn user(&self, account: &BareJid) -> Result<Option<StoredUser>, StoreError> {
-        self.query(select_users!("a.account = $1"), &[account.as_str().into()]).await?.first().map(read_user).transpose()
+        self.query(select_users!("a.account = $1"), &[account.as_str().into()])
+            .await?
+            .first()
+            .map(read_user)
+            .transpose()
     }
 
     /// At most `limit` matching accounts in JID order, starting at `start`.

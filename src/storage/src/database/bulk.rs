@@ -47,7 +47,8 @@ impl BulkStatement {
         Self {
             column_types: columns.iter().map(|(_, kind)| *kind).collect(),
             postgres: with(format!("SELECT {}", arrays.join(", "))),
-            sqlite: SQLITE_ROW_COUNTS.map(|size| or_fail(with(format!("VALUES {}", vec![row.as_str(); size].join(", "))))),
+            sqlite: SQLITE_ROW_COUNTS
+                .map(|size| or_fail(with(format!("VALUES {}", vec![row.as_str(); size].join(", "))))),
         }
     }
 }
@@ -129,7 +130,11 @@ impl BulkStatement {
         let columns = self.column_types.len();
         values.chunks(SQLITE_ROW_COUNTS[SQLITE_ROW_COUNTS.len() - 1] * columns).filter_map(move |values| {
             let size = SQLITE_ROW_COUNTS.iter().position(|size| size * columns >= values.len())?;
-            Some(Chunk { sql: self.sqlite[size].as_str(), values, padding: SQLITE_ROW_COUNTS[size] * columns - values.len() })
+            Some(Chunk {
+                sql: self.sqlite[size].as_str(),
+                values,
+                padding: SQLITE_ROW_COUNTS[size] * columns - values.len(),
+            })
         })
     }
 

@@ -136,7 +136,10 @@ async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnect
     }
     let (first_pid, first_pid_again) = (backend(first).await?, backend(first).await?);
     let second_pid = backend(second).await?;
-    Ok(first_pid != first_pid_again || first_pid == second_pid || backend(first).await? != first_pid || backend(second).await? != second_pid)
+    Ok(first_pid != first_pid_again
+        || first_pid == second_pid
+        || backend(first).await? != first_pid
+        || backend(second).await? != second_pid)
 }
 
 async fn is_migrated(connection: &mut PgConnection) -> Result<bool, Fault> {

@@ -157,7 +157,8 @@ impl<'a> MessageQuery<'a> {
     /// the query does not filter by id.
     fn id_chunks(&self) -> Vec<Option<Vec<StoredId>>> {
         let StoredQuery { ids: Some(ids), after, before, backwards, .. } = self.query else { return vec![None] };
-        let is_in_range = |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
+        let is_in_range =
+            |id: &StoredId| after.is_none_or(|after| *id > after) && before.is_none_or(|before| *id < before);
         let mut ids: Vec<_> = ids.iter().copied().filter(is_in_range).collect();
         ids.sort_unstable();
         ids.dedup();

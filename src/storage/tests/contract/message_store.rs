@@ -274,7 +274,12 @@ pub async fn message_query_applies_all_filters_together(database: &TestDatabase)
         (StoredQuery { after: Some(id(5)), before: Some(id(12)), ..juliet.clone() }, vec![7, 8, 10]),
         (StoredQuery { peer: peer_filter(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
         (
-            StoredQuery { peer: peer_filter("juliet@capulet.example/balcony2"), after: Some(id(3)), limit: 2, ..ARCHIVED },
+            StoredQuery {
+                peer: peer_filter("juliet@capulet.example/balcony2"),
+                after: Some(id(3)),
+                limit: 2,
+                ..ARCHIVED
+            },
             vec![8, 13],
         ),
         (StoredQuery { peer: peer_filter("romeo@montague.example"), ..ARCHIVED }, vec![]),

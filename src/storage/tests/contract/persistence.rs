@@ -8,7 +8,9 @@ use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 
 use crate::message_store::{OFFLINE, archived_offline, query_entry_numbers};
-use crate::support::{LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader_fence, stored_credentials};
+use crate::support::{
+    LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader_fence, stored_credentials,
+};
 
 pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
     let store = database.open().await;
@@ -72,7 +74,9 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
     let store = database.open().await;
     for number in 0..40_u8 {
         let account_credentials = credentials(&[Hash::Sha1, Hash::Sha256], number);
-        let created = store.create_account(LEADER, &jid(&format!("account{number}@montague.example")), &account_credentials, NOW).await;
+        let created = store
+            .create_account(LEADER, &jid(&format!("account{number}@montague.example")), &account_credentials, NOW)
+            .await;
         assert_eq!(created, Ok(true));
     }
     for concurrency in [1, 2, 9, 45_u8] {

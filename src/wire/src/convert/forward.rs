@@ -108,7 +108,10 @@ impl TryFrom<proto::FromOwner> for FromOwner {
         use from_owner::Frame;
         Ok(match frame.frame.ok_or(Malformed("from_owner.frame"))? {
             Frame::Done(from_owner::Done { number, more }) => {
-                let last = number.checked_add(more.into()).filter(|_| more < REQUESTS_PER_DONE_MAX).ok_or(Malformed("done.more"))?;
+                let last = number
+                    .checked_add(more.into())
+                    .filter(|_| more < REQUESTS_PER_DONE_MAX)
+                    .ok_or(Malformed("done.more"))?;
                 FromOwner::Done { numbers: number..=last }
             }
             Frame::NotLeader(refused) => {

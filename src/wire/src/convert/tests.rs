@@ -216,7 +216,10 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                         .with_offline_ids([logged / 3])
                         .with_unstored([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
                     high_water_marks: HighWaterMarks(
-                        room_marks.into_iter().map(|(room, stored_id)| BroadcastEntry { source: room, stored_id }).collect(),
+                        room_marks
+                            .into_iter()
+                            .map(|(room, stored_id)| BroadcastEntry { source: room, stored_id })
+                            .collect(),
                     ),
                 }
             }

@@ -10,7 +10,7 @@ use super::access::peer_name;
 use super::administration::administration_error;
 use super::connect::call_error;
 use super::dialer::{GrpcDialer, with_timeout};
-use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, SHARD_CHANGE_TIMEOUT, MESSAGE_BYTES_MAX};
+use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, MESSAGE_BYTES_MAX, SHARD_CHANGE_TIMEOUT};
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use crate::attach::Leader;
 use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange};
@@ -36,7 +36,9 @@ impl Cluster for ClusterService {
         let request = AdmitRequest::from(request.into_inner());
         // A node may only use the name in its certificate.
         let admission = match peer.filter(|peer| *peer != request.name) {
-            Some(peer) => Admission::Refused(format!("it identifies as {:?}, but its certificate names {peer:?}", request.name)),
+            Some(peer) => {
+                Admission::Refused(format!("it identifies as {:?}, but its certificate names {peer:?}", request.name))
+            }
             None => self.acceptor.admit(request).await,
         };
         Ok(Response::new(admission.into()))

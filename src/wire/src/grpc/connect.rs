@@ -16,8 +16,8 @@ use tonic::transport::{Channel, Endpoint};
 use tower::Service;
 
 use super::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, HTTP2_FRAME_BYTES_MAX, HEADER_BYTES_MAX, PING_INTERVAL, PING_TIMEOUT, READ_BUFFER_BYTES,
-    STREAM_WINDOW_BYTES,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, HEADER_BYTES_MAX, HTTP2_FRAME_BYTES_MAX, PING_INTERVAL, PING_TIMEOUT,
+    READ_BUFFER_BYTES, STREAM_WINDOW_BYTES,
 };
 use crate::link::LinkError;
 use crate::tls::{NodeIdentity, NodeKeys, Role, Security, server_name};

@@ -30,7 +30,8 @@ pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(ElementError::TooDeep),
             Event::Start(start) => open.push(scope.enter(&start, open.len())?),
             Event::End(_) => {
-                let element = open.pop().ok_or_else(|| ElementError::Malformed("an end tag without a start tag".into()))?;
+                let element =
+                    open.pop().ok_or_else(|| ElementError::Malformed("an end tag without a start tag".into()))?;
                 scope.leave(open.len());
                 match open.last_mut() {
                     Some(parent) => parent.children.push(Node::Element(element)),
@@ -82,7 +83,12 @@ impl Scope {
             attributes.push(Attribute { namespace, name: name.into(), value: value.into() });
         }
         let (prefix, name) = split_qname(start.name());
-        Ok(Element { namespace: self.resolve_prefix(prefix, depth)?, name: name.into(), attributes, children: Vec::new() })
+        Ok(Element {
+            namespace: self.resolve_prefix(prefix, depth)?,
+            name: name.into(),
+            attributes,
+            children: Vec::new(),
+        })
     }
 
     fn leave(&mut self, depth: usize) {

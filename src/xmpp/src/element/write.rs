@@ -18,7 +18,8 @@ pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     if (Writer { out, start, repeated_bytes: 0, prefixes: None, position: 0 }).write_element(element, outer).is_none() {
         out.truncate(start);
         let prefixes = Prefixes::for_tree(element, outer);
-        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 }).write_element(element, outer);
+        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 })
+            .write_element(element, outer);
     }
 }
 

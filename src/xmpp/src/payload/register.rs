@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn requested_fields_serialize_as_empty_elements() {
-        let field_request = Register { username: Some(String::new()), password: Some("".into()), ..Register::default() };
+        let field_request =
+            Register { username: Some(String::new()), password: Some("".into()), ..Register::default() };
         assert_eq!(
             field_request.to_element().to_bytes(ns::CLIENT),
             "<query xmlns='jabber:iq:register'><username/><password/></query>"

@@ -46,7 +46,7 @@ pub enum ClientError {
     #[error("the server's list of mechanisms or channel bindings was altered in transit")]
     Downgrade,
     /// The server's signature is wrong or missing, so the server has not proved that it holds the account's credentials.
-    #[error("the server could not prove that it knows the account")]
+    #[error("the server's authentication proof is missing or invalid")]
     NotAuthentic,
 }
 

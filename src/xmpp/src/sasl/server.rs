@@ -212,7 +212,8 @@ impl Exchange {
         if proof.len() != hash.output_len() {
             return Err(malformed("the proof has a wrong length"));
         }
-        let auth_message = format!("{},{},{without_proof}", sent_challenge.first.bare, sent_challenge.challenge).into_bytes();
+        let auth_message =
+            format!("{},{},{without_proof}", sent_challenge.first.bare, sent_challenge.challenge).into_bytes();
         let account = sent_challenge.first.account;
         self.state = State::CheckingProof { account: account.clone() };
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))

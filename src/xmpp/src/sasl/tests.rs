@@ -396,7 +396,10 @@ fn client_refuses_an_invalid_scram_challenge() {
         ("r=abcdef,s=c2FsdA==,i=4000000000", ClientError::Iterations(4_000_000_000)),
         ("r=abc,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
         ("r=xyzdef,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
-        ("m=x,r=abcdef,s=c2FsdA==,i=4096", ClientError::Malformed("the server's nonce does not extend the client's nonce")),
+        (
+            "m=x,r=abcdef,s=c2FsdA==,i=4096",
+            ClientError::Malformed("the server's nonce does not extend the client's nonce"),
+        ),
         ("r=abcdef,s=,i=4096", ClientError::Malformed("the salt")),
         ("r=abcdef,s=c2FsdA==,i=-1", ClientError::Malformed("the iteration count")),
     ] {

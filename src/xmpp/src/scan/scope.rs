@@ -118,7 +118,7 @@ impl Scope {
     }
 
     fn find_declaration(&self, prefix: &[u8], bytes: &[u8], stream: &Stream) -> Option<NamespaceRef> {
-        if let Some(index) = self.bindings.iter().rposition(|binding| binding.prefix.of(bytes) == prefix) {
+        if let Some(index) = self.bindings.iter().rposition(|binding| binding.prefix.slice(bytes) == prefix) {
             return Some(NamespaceRef::Local(index));
         }
         match prefix {

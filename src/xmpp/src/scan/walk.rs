@@ -153,7 +153,9 @@ impl Walk {
             Ok(Some(end)) => end,
             // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
             _ => {
-                let Some(length) = self.search.find_start_tag_end(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
+                let Some(length) = self.search.find_start_tag_end(&bytes[self.offset..])? else {
+                    return Ok(Token::Incomplete);
+                };
                 let truncated = ScanError::NotWellFormed("a tag ends too early");
                 self.tag.read(&bytes[..self.offset + length], self.offset, limits)?.ok_or(truncated)?
             }

@@ -201,7 +201,7 @@ fn parse_with_rxml(mut bytes: &[u8]) -> Result<Element, String> {
                 open.push((element, String::new()));
             }
             Some(Event::EndElement(_)) => {
-                let element = flush(open.pop().ok_or("an end without start")?);
+                let element = flush(open.pop().ok_or("an end tag without a start tag")?);
                 match open.last_mut() {
                     Some((parent, _)) => parent.push(element),
                     None => return Ok(element),

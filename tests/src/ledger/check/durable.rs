@@ -18,7 +18,9 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
         let archived: HashSet<_> = index.archived_messages(owner, account).collect();
         let missing =
             accepted_messages(index).filter(|it| (it.from == owner || it.to == owner) && !archived.contains(it));
-        lost.extend(missing.map(|test_message| format!("{test_message:?} was acked but is not in the archive of {owner}")));
+        lost.extend(
+            missing.map(|test_message| format!("{test_message:?} was acked but is not in the archive of {owner}")),
+        );
     }
     lost
 }
@@ -32,14 +34,15 @@ pub(super) fn never_delivered(index: &HistoryIndex<'_>) -> Vec<String> {
 
 /// Rule C10: acks for messages that were never sent.
 pub(super) fn invalid_acks(index: &HistoryIndex<'_>) -> Vec<String> {
-    let never_sent = index.acked.difference(&index.sent).map(|test_message| format!("{test_message:?} was acked but never sent"));
+    let never_sent =
+        index.acked.difference(&index.sent).map(|test_message| format!("{test_message:?} was acked but never sent"));
     let invalid_acks = index.accounts().filter(|(_, account)| account.events.contains(&Event::InvalidAck));
     never_sent.chain(invalid_acks.map(|(owner, _)| format!("{owner} got acks for more stanzas than it sent"))).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{test_message, row, set_archive, violated_rules};
+    use super::super::tests::{row, set_archive, test_message, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;

@@ -16,7 +16,9 @@ pub(super) fn altered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
             Event::Received(test_message) if !index.sent.contains(test_message) || test_message.to != owner => {
                 Some(format!("{test_message:?} was delivered to {owner} but never sent there"))
             }
-            Event::Altered(text) => Some(format!("{text:?} was delivered to {owner} but is not an intact test message")),
+            Event::Altered(text) => {
+                Some(format!("{text:?} was delivered to {owner} but is not an intact test message"))
+            }
             _ => None,
         }));
     }
@@ -45,7 +47,7 @@ pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{test_message, row, set_archive, violated_rules};
+    use super::super::tests::{row, set_archive, test_message, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::{Account, ArchivedMessage};

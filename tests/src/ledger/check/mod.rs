@@ -123,10 +123,18 @@ impl<'a> HistoryIndex<'a> {
         };
         Self {
             history,
-            sent: collect_messages(|event| if let Event::Sent(test_message) = event { Some(*test_message) } else { None }),
-            acked: collect_messages(|event| if let Event::Acked(test_message) = event { Some(*test_message) } else { None }),
-            bounced: collect_messages(|event| if let Event::Bounced(test_message) = event { Some(*test_message) } else { None }),
-            received: collect_messages(|event| if let Event::Received(test_message) = event { Some(*test_message) } else { None }),
+            sent: collect_messages(
+                |event| if let Event::Sent(test_message) = event { Some(*test_message) } else { None },
+            ),
+            acked: collect_messages(
+                |event| if let Event::Acked(test_message) = event { Some(*test_message) } else { None },
+            ),
+            bounced: collect_messages(|event| {
+                if let Event::Bounced(test_message) = event { Some(*test_message) } else { None }
+            }),
+            received: collect_messages(|event| {
+                if let Event::Received(test_message) = event { Some(*test_message) } else { None }
+            }),
         }
     }
 

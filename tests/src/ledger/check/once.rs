@@ -28,7 +28,7 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{test_message, row, violated_rules};
+    use super::super::tests::{row, test_message, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
     use crate::ledger::history::Account;

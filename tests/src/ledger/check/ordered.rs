@@ -13,10 +13,15 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
         for (test_message, newest) in out_of_order(index.archived_messages(owner, account)) {
             violations.push(format!("{test_message:?} follows {newest} in the archive of {owner}"));
         }
-        let received =
-            account.events.iter().filter_map(|it| if let Event::Received(test_message) = it { Some(*test_message) } else { None });
-        violations
-            .extend(out_of_order(received).into_iter().map(|(test_message, newest)| format!("{test_message:?} was delivered after {newest}")));
+        let received = account
+            .events
+            .iter()
+            .filter_map(|it| if let Event::Received(test_message) = it { Some(*test_message) } else { None });
+        violations.extend(
+            out_of_order(received)
+                .into_iter()
+                .map(|(test_message, newest)| format!("{test_message:?} was delivered after {newest}")),
+        );
     }
     violations
 }

@@ -123,8 +123,10 @@ fn one_address_cannot_take_all_connections() {
         }
         assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
         open_connections.clear();
-        until("the address to be below its limit", async || response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await)
-            .await;
+        until("the address to be below its limit", async || {
+            response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await
+        })
+        .await;
     });
 }
 

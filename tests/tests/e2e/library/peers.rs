@@ -41,7 +41,11 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
 #[test]
 fn files_go_to_and_from_slixmpp() {
     run(Box::pin(async {
-        check_file_round_trip(&crate::slixmpp::python().await, &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")]).await
+        check_file_round_trip(
+            &crate::slixmpp::python().await,
+            &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")],
+        )
+        .await
     }));
 }
 

@@ -50,7 +50,12 @@ async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
-pub async fn exceed_limit(server: &Single, [web, proxy]: [SocketAddr; 2], limit_name: &str, name: &str) -> Option<String> {
+pub async fn exceed_limit(
+    server: &Single,
+    [web, proxy]: [SocketAddr; 2],
+    limit_name: &str,
+    name: &str,
+) -> Option<String> {
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {

@@ -32,12 +32,7 @@ async fn send_all_and_get_last_answer(player: &mut Player, stanzas: impl IntoIte
 
 /// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
 /// bounces.
-async fn send_until_bounce(
-    player: &mut Player,
-    to: impl Fn(usize) -> String,
-    accepted: usize,
-    body: &str,
-) -> String {
+async fn send_until_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
     for number in 0..=accepted {
         player
             .send(&format!("<message type='chat' id='{number}' to='{}'><body>{body}</body></message>", to(number)))
@@ -141,7 +136,9 @@ pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Stri
             return send_until_bounce(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
         }
         "queues to other servers" => return probe_federation_queues(&mut player).await,
-        _ if limit_name.contains("muc") || limit_name.contains("occupant") || limit_name.contains("room") => room_probe_stanzas(limit_name, name),
+        _ if limit_name.contains("muc") || limit_name.contains("occupant") || limit_name.contains("room") => {
+            room_probe_stanzas(limit_name, name)
+        }
         _ => return probe_pubsub(server, &mut player, limit_name, name).await,
     };
     send_all_and_get_last_answer(&mut player, stanzas).await
@@ -277,8 +274,11 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
 async fn fill_pubsub_service(server: &Single) -> String {
     let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
-        send_all_and_get_last_answer(&mut new_user(server, &format!("owner{owner}")).await, [2 * owner, 2 * owner + 1].map(create))
-            .await;
+        send_all_and_get_last_answer(
+            &mut new_user(server, &format!("owner{owner}")).await,
+            [2 * owner, 2 * owner + 1].map(create),
+        )
+        .await;
     }
     send_all_and_get_last_answer(&mut new_user(server, "late").await, [create(12)]).await
 }

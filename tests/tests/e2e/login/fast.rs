@@ -137,7 +137,8 @@ fn sasl2_binds_enables_features_and_resumes_inline() {
         let elsewhere = Access { starttls: access.starttls[1..].to_vec(), ..access.clone() };
         let resume =
             format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>{bind}", enabled.attribute("id").unwrap());
-        let (mut phone, resumed) = authenticate_with_token(&elsewhere, "phone", &issued_token(&success), "", &resume).await;
+        let (mut phone, resumed) =
+            authenticate_with_token(&elsewhere, "phone", &issued_token(&success), "", &resume).await;
         assert!(
             resumed.child(ns::STREAM_MANAGEMENT, "resumed").is_some() && resumed.child(ns::BIND2, "bound").is_none(),
             "{resumed:?}"
@@ -231,9 +232,14 @@ fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
             ..ProcessOptions::default()
         };
         let url = format!("xmpp://{}", server.access.starttls[0]);
-        start_node_script("fast.js", &[&url, DOMAIN, "ann", PASSWORD], &server.directory().join("node.log"), &process_options)
-            .await
-            .wait_for_log("passed")
-            .await;
+        start_node_script(
+            "fast.js",
+            &[&url, DOMAIN, "ann", PASSWORD],
+            &server.directory().join("node.log"),
+            &process_options,
+        )
+        .await
+        .wait_for_log("passed")
+        .await;
     });
 }

@@ -182,7 +182,7 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
 
         let steps =
             access.ctl_with_retry(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n").await;
-        assert!(steps.contains("read 4 users and 3 groups") && steps.contains("the password is right"), "{steps}");
+        assert!(steps.contains("read 4 users and 3 groups") && steps.contains("the password is correct"), "{steps}");
     });
 }
 

@@ -130,7 +130,8 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
         let (access, http) = (&cluster.access, reqwest::Client::builder().no_proxy().build().unwrap());
         let sign_on = async |name: &str, provider_username: &str| {
-            let minted = http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
+            let minted =
+                http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
             login_outcome(&bearer(access, name, &minted.text().await.unwrap())).await
         };
         assert!(register(access, "chief").await.contains("type='result'"));
@@ -139,7 +140,8 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
             access.add_user(&address(name)).await;
         }
         ctl(access, &format!("role grant {} administrator", address("admin"))).await;
-        for (name, provider_username) in [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
+        for (name, provider_username) in
+            [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
         {
             assert_eq!(sign_on(name, provider_username).await, "not-authorized", "{provider_username}");
         }

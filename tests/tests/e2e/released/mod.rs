@@ -80,7 +80,9 @@ impl Release {
 #[test]
 fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
     run(async {
-        for (release, data) in [(FIRST_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "backup.tar.gz")] {
+        for (release, data) in
+            [(FIRST_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "backup.tar.gz")]
+        {
             let mut single = Single::start_with(&release.options(Some(data))).await;
             release.verify_stored_data(&single.access, &single.process, "sqlite-ids.json").await;
             if release != FIRST_RELEASE {
@@ -111,8 +113,12 @@ fn an_export_of_the_release_is_imported() {
         let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
         vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
         single.restart().await;
-        run_with_bindings(&SECOND_RELEASE.transcript("read_features"), &single.access, SECOND_RELEASE.client_ids("sqlite-ids.json"))
-            .await;
+        run_with_bindings(
+            &SECOND_RELEASE.transcript("read_features"),
+            &single.access,
+            SECOND_RELEASE.client_ids("sqlite-ids.json"),
+        )
+        .await;
     });
 }
 

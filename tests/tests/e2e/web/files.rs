@@ -107,7 +107,8 @@ fn slots_and_files_expire() {
         let mut server = Single::start_with(&options(settings)).await;
         let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
-        let (unused, used) = (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
+        let (unused, used) =
+            (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
         assert_eq!(put(web, &used.put, b"1").await, 201);
         server.process.wait_for_log("deleted expired files").await;
         assert_eq!(count_files(&server.access.admin_data_directory.join("files")), 0);
@@ -131,7 +132,9 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
         assert_eq!(client.get(url("/")).send().await.unwrap().version(), reqwest::Version::HTTP_2);
         let mut uploads = Vec::new();
         for _ in 0..24 {
-            uploads.push(client.put(url(&request_slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send());
+            uploads.push(
+                client.put(url(&request_slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send(),
+            );
         }
         for response in futures_util::future::join_all(uploads).await {
             assert_eq!(response.unwrap().status(), 201);
@@ -217,7 +220,8 @@ fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
         let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let (mut romeo, mut juliet) = (online(&cluster.access, "romeo").await, online(&cluster.access, "juliet").await);
         let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
-        let (large, small) = (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
+        let (large, small) =
+            (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
         assert_eq!([put(first, &large.put, &bytes).await, put(second, &small.put, b"1").await], [201, 201]);
         assert_eq!(put(first, &small.put, b"2").await, 409);
         assert!(get(second, &large.get, None).await.bytes().await.unwrap() == bytes);

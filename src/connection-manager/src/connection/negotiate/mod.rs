@@ -316,7 +316,9 @@ impl Negotiation {
     async fn start_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         let shared = self.shared.clone();
         let bindings = match self.admit_login(Step::Handshake).await {
-            Ok(()) => shared.handshake(self.admitted.quota_key(), async { Box::pin(self.proceed_with_tls()).await }).await,
+            Ok(()) => {
+                shared.handshake(self.admitted.quota_key(), async { Box::pin(self.proceed_with_tls()).await }).await
+            }
             Err(overloaded) => Err(overloaded),
         };
         let bindings = bindings.unwrap_or_else(|Overloaded| Err(self.refuse_tls(&overload_error())))?;

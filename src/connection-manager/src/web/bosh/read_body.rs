@@ -33,8 +33,7 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
         limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
     );
-    let over_quota =
-        |scope| Refusal::Http(web.over_quota(format!("Too many incomplete requests from this {scope}.")));
+    let over_quota = |scope| Refusal::Http(web.over_quota(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > post_login_max as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));
@@ -59,7 +58,8 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
                 LoginState::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
                 LoginState::Unknown => vesta_common::client_address::network_of(client).to_string(),
             };
-            let permit = admission.budgets.large_requests.try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
+            let permit =
+                admission.budgets.large_requests.try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
             (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota("account"))?));
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.

@@ -298,8 +298,10 @@ impl Session {
     }
 
     fn fail(&mut self, condition: Condition) {
-        let pending =
-            [self.held_request.take().map(|(request, _)| request), self.out_of_order.take().map(|(_, request)| request)];
+        let pending = [
+            self.held_request.take().map(|(request, _)| request),
+            self.out_of_order.take().map(|(_, request)| request),
+        ];
         pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
         self.is_finished = true;
     }

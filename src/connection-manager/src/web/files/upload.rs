@@ -42,9 +42,8 @@ async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
     };
     let file = File::resolve(web, &head.uri, Some(head.uri.query().unwrap_or_default())).await.map_err(forbidden)?;
     let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
-        let text = format!(
-            "Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load)."
-        );
+        let text =
+            format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
         return Err(web.over_quota(text));
     };
     let attempt = random::hex(&random::bytes::<8>());

@@ -311,7 +311,8 @@ pub(super) async fn log_in_with_token(
     let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used_token.mechanism));
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
-    let expires = if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used_token.expires };
+    let expires =
+        if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used_token.expires };
     (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used_token)), now);
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     match must_save {

@@ -34,7 +34,9 @@ pub(crate) async fn answer(
         log_lookup_failure(&error);
         (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
-    generation.inspect(|generation| deployment.logins.record_accepted(cache_change_count, ports.fence(), &account, *generation));
+    generation.inspect(|generation| {
+        deployment.logins.record_accepted(cache_change_count, ports.fence(), &account, *generation)
+    });
     (answer, generation)
 }
 
@@ -234,7 +236,9 @@ mod tests {
     fn a_password_works_however_the_client_prepares_it() {
         let world = world();
         let (account, typed) = ("juliet@example.com", "5\u{b5}m-cafe\u{301}");
-        world.administer(account, AdminCommand::SetPassword { password: Secret::from(typed) }).expect("the password is changed");
+        world
+            .administer(account, AdminCommand::SetPassword { password: Secret::from(typed) })
+            .expect("the password is changed");
         let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
         for form in [typed, opaque_string, saslprep] {
             for hash in HASHES {
@@ -256,7 +260,11 @@ mod tests {
         for unknown in ["nobody@example.com", "nobody@example.net", "juliet@nowhere.example"] {
             for hash in HASHES {
                 let (decoy, iterations) = salt(&world, unknown, hash);
-                assert_eq!((decoy.clone(), iterations), salt(&world, unknown, hash), "the decoy salt is the same on every attempt");
+                assert_eq!(
+                    (decoy.clone(), iterations),
+                    salt(&world, unknown, hash),
+                    "the decoy salt is the same on every attempt"
+                );
                 let (genuine, genuine_iterations) = salt(&world, known, hash);
                 assert_eq!((decoy.len(), iterations), (genuine.len(), genuine_iterations));
                 salts.push(decoy);

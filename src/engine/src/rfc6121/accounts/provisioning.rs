@@ -2,7 +2,7 @@
 
 use vesta_xmpp::{Element, ns};
 
-use super::ownership::{OwnershipContext, ClaimDecision};
+use super::ownership::{ClaimDecision, OwnershipContext};
 use super::revocation::Cause;
 use super::{admin_requests, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};

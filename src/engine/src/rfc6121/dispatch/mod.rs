@@ -160,7 +160,9 @@ pub(crate) async fn continue_after_write(
         (Step::EntityStanzasQueued { .. } | Step::EntityMessageStored { .. }, Err(StoreError::Fenced)) => {}
         (Step::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
         (Step::EntityMessageStored { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
-        (Step::EntityMessageStored { cause, entry, .. }, Err(error)) => entity::handle_post_failure(context, &cause, entry, error),
+        (Step::EntityMessageStored { cause, entry, .. }, Err(error)) => {
+            entity::handle_post_failure(context, &cause, entry, error)
+        }
     }
 }
 

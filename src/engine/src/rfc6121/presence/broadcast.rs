@@ -172,9 +172,14 @@ fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
 }
 
 /// The members of the account's shared groups, except those whom its own roster already covers according to `is_covered_by_roster`.
-pub(crate) fn group_members_outside_roster(context: &Context<'_>, is_covered_by_roster: fn(&Roster, &Jid) -> bool) -> Vec<Jid> {
+pub(crate) fn group_members_outside_roster(
+    context: &Context<'_>,
+    is_covered_by_roster: fn(&Roster, &Jid) -> bool,
+) -> Vec<Jid> {
     let mut members = groups::cached(context).other_members(&context.account.jid);
-    members.retain(|member| !context.account.last_known_roster().is_some_and(|roster| is_covered_by_roster(roster, member)));
+    members.retain(|member| {
+        !context.account.last_known_roster().is_some_and(|roster| is_covered_by_roster(roster, member))
+    });
     members
 }
 

@@ -82,7 +82,8 @@ async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> I
     item.name = requested.name;
     // Clients echo the names of shared groups in every roster set, so filter those out of the user's own groups.
     let shared = groups::current(context).await?;
-    let is_personal_group = |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
+    let is_personal_group =
+        |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
     item.groups = requested.groups.into_iter().filter(is_personal_group).collect();
     item.listed = true;
     check_size(context, &item).await?;

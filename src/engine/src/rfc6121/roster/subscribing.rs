@@ -66,7 +66,8 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
         check_roster_capacity(context, &before).await?;
     }
     let push = save(context, after).await?.or_resend_if_retransmitted(context, &contact, stanza);
-    let may_have_forwarded = is_retransmitted(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
+    let may_have_forwarded =
+        is_retransmitted(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
     if forward == Forward::Yes || may_have_forwarded {
         context.ports.relay(Arc::new(with_bare_addresses(stanza, context.account.jid.clone(), contact.clone())));
     }
@@ -125,7 +126,8 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     let roster = context.account.roster(context.ports).await?;
     // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
     let requests_from_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
-    let is_at_request_limit = roster.count_by_listed(false) >= limit || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
+    let is_at_request_limit = roster.count_by_listed(false) >= limit
+        || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
     let before = State::of(&item);
     let (forward, pending) = before.inbound(Request::Subscribe);

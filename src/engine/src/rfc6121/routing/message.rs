@@ -118,7 +118,8 @@ async fn store_or_deliver(
 ) -> Result<(), StanzaError> {
     context.limits().check_message(&stanza)?;
     let mut keys = DedupHashes { ingress: None, origin: direct_message_key(context, &stanza) };
-    if archived || recipient_state != RecipientState::Accepting || offline::has_recent_offline_messages(context).await? {
+    if archived || recipient_state != RecipientState::Accepting || offline::has_recent_offline_messages(context).await?
+    {
         context.account.load_message_store(context.ports).await?;
         keys.ingress = context.ports.ingress();
     }
@@ -126,7 +127,9 @@ async fn store_or_deliver(
         return Ok(());
     }
     if archived && let Some(shared_key) = private_message_key(context, &stanza) {
-        if let Some(first_copy_id) = recent_messages(context).find(DedupHashes { ingress: Some(shared_key), origin: None }) {
+        if let Some(first_copy_id) =
+            recent_messages(context).find(DedupHashes { ingress: Some(shared_key), origin: None })
+        {
             // The copy for another device has already been stored.
             recent_messages(context).insert(first_copy_id, keys);
             let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
@@ -141,7 +144,8 @@ async fn store_or_deliver(
     let defer_order_check = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
     let is_deliverable = recipient_state != RecipientState::NoSession
         && (defer_order_check || !offline::would_be_out_of_order(context, &stanza, recipient_state).await?);
-    if !archived && must_queue(context, &stanza) && (is_deliverable || has_earlier_message_without_id(context, &stanza)) {
+    if !archived && must_queue(context, &stanza) && (is_deliverable || has_earlier_message_without_id(context, &stanza))
+    {
         queue_behind_writes(context, stanza);
         return Ok(());
     }
@@ -180,7 +184,9 @@ pub(crate) async fn deliver_after_write(
         let was_restored =
             offline::must_wait_for_offline(context, &stanza).await && offline::restore_offline(context, &stanza).await;
         if !was_restored {
-            if let DeliveryAction::ToResource | DeliveryAction::ToAllAccepting = deliver_to_recipients(context, &stanza).await {
+            if let DeliveryAction::ToResource | DeliveryAction::ToAllAccepting =
+                deliver_to_recipients(context, &stanza).await
+            {
                 return;
             }
             offline::restore_offline(context, &stanza).await;
@@ -207,7 +213,8 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // The client can fetch the message from the room's archive.
     }
-    let was_sent_to_all_sessions = !is_last_copy && select_recipients(context, &stanza).0 == DeliveryAction::ToAllAccepting;
+    let was_sent_to_all_sessions =
+        !is_last_copy && select_recipients(context, &stanza).0 == DeliveryAction::ToAllAccepting;
     if !was_sent_to_all_sessions {
         offline::reroute_undelivered(context, stanza).await;
     }

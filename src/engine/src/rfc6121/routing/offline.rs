@@ -46,7 +46,9 @@ pub(super) async fn would_be_out_of_order(
     let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
     let may_be_out_of_order =
         recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
-    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_be_out_of_order) else { return Ok(false) };
+    let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_be_out_of_order) else {
+        return Ok(false);
+    };
     if context.account.offline_messages(context.ports).await? == 0 {
         return Ok(false);
     }
@@ -484,7 +486,9 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
             deliver(context, &targets, with_delay_stamp(context, stanza));
         }
         _ if stanza.flags.has(Flags::COPY) => {}
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline if stanza.stored_id() > 0 => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline
+            if stanza.stored_id() > 0 =>
+        {
             restore_offline(context, &stanza).await;
         }
         DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline => {

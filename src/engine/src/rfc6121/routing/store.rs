@@ -92,7 +92,8 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
             && context.ports.session_count(&context.account.jid) > 1
     };
     message_store.has_pending_writes()
-        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && has_pending_from(from)) || answers_pending_message())
+        && (stanza.from.as_ref().is_some_and(|from| from.is_full() && has_pending_from(from))
+            || answers_pending_message())
 }
 
 /// Whether an earlier message from the same sender is queued without a stored id. It gets one if it is later stored offline.
@@ -131,7 +132,9 @@ pub(super) fn is_duplicate(
     } else if archived && recent_messages(context).claim_inherited(keys) {
         let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
         redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
-    } else if let (StoredId(0), Some(dedup_key)) = (first_copy_id, with_origin_key(stanza.clone(), keys).unstored_dedup_key()) {
+    } else if let (StoredId(0), Some(dedup_key)) =
+        (first_copy_id, with_origin_key(stanza.clone(), keys).unstored_dedup_key())
+    {
         context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
         context.ports.await_entry(&context.account.jid, first_copy_id);
@@ -256,7 +259,8 @@ pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelop
 
 /// Completes a duplicate that was queued behind the write of its first copy, or bounces it if that write failed.
 pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
-    let is_done = |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);
+    let is_done =
+        |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);
     match recent_messages(context).find(keys).filter(is_done) {
         Some(first_copy_id) => context.ports.await_entry(&context.account.jid, first_copy_id),
         // The first copy was refused, or the queue was too full to wait for it.

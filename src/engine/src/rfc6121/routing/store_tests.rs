@@ -456,7 +456,13 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         send(JULIET, "<body>two</body><delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>");
         world.nobody_receives_anything();
         if hint.is_empty() {
-            assert_eq!((archived_and_offline_flags(&world, JULIET).len(), archived_and_offline_flags(&world, "romeo@example.net").len()), (4, 5));
+            assert_eq!(
+                (
+                    archived_and_offline_flags(&world, JULIET).len(),
+                    archived_and_offline_flags(&world, "romeo@example.net").len()
+                ),
+                (4, 5)
+            );
         }
     }
 }

@@ -15,7 +15,8 @@ pub(super) fn parse_target<'a>(statement: &'a str, prefix: &str) -> Option<(Stri
         if depth == 0 && matches!(character, ',' | ')') {
             let word = list[start..index].trim_start().split([' ', '(']).next()?;
             columns.extend(
-                (!["CONSTRAINT", "PRIMARY", "UNIQUE", "FOREIGN", "CHECK"].contains(&word)).then(|| normalize_name(word)),
+                (!["CONSTRAINT", "PRIMARY", "UNIQUE", "FOREIGN", "CHECK"].contains(&word))
+                    .then(|| normalize_name(word)),
             );
             start = index + 1;
         }

@@ -80,7 +80,8 @@ impl Room {
     pub(super) fn check_list_access(&self, requester: &Jid, list: Affiliation) -> Result<(), StanzaError> {
         let requester_affiliation = self.affiliation(requester);
         let role = self.occupant(requester).map(|it| it.role);
-        let (is_member, is_non_anonymous) = (requester_affiliation >= Affiliation::Member, self.config.is_non_anonymous);
+        let (is_member, is_non_anonymous) =
+            (requester_affiliation >= Affiliation::Member, self.config.is_non_anonymous);
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
@@ -106,7 +107,9 @@ impl Room {
             return Err(Condition::BadRequest.into());
         }
         if query.items.len() > CHANGES_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
-            let text = format!("The limits are {CHANGES_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room.");
+            let text = format!(
+                "The limits are {CHANGES_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
+            );
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         if query.items.iter().filter_map(|item| item.reason.as_ref()).any(|reason| reason.len() > REASON_BYTES_MAX) {
@@ -256,7 +259,8 @@ impl Room {
         reason: Option<String>,
         effects: &mut Effects,
     ) -> Option<Versions> {
-        let Affiliate { affiliation: from, nick: old_nick, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
+        let Affiliate { affiliation: from, nick: old_nick, hats, .. } =
+            self.affiliates.remove(person).unwrap_or_default();
         let versions = self.list_version.record_change(person, from, to);
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
@@ -300,7 +304,8 @@ impl Room {
     /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
     /// affiliation of its own.
     fn affiliation_applies_to(&self, occupant: &Occupant, person: &BareJid) -> bool {
-        let has_own_affiliation = |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
+        let has_own_affiliation =
+            |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
         let is_in_domain = || person.local().is_none() && occupant.jid.domain() == person.as_str();
         occupant.jid == *person || (is_in_domain() && !has_own_affiliation(occupant.jid.as_str()))
     }

@@ -74,7 +74,8 @@ impl Room {
 
     fn broadcast_to_others(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
         let others = self.occupants().filter(|other| other.address != occupant.address);
-        let (with_jid_access, without_jid_access): (Vec<_>, Vec<_>) = others.partition(|other| self.sees_real_jids(other));
+        let (with_jid_access, without_jid_access): (Vec<_>, Vec<_>) =
+            others.partition(|other| self.sees_real_jids(other));
         for (recipients, with_real_jid) in [(with_jid_access, true), (without_jid_access, false)] {
             let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::addresses).collect();
             if !to.is_empty() {

@@ -69,7 +69,8 @@ impl Room {
     /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
-        let legacy_form = || element.child(FASTENING, "apply-to").filter(|it| it.child(LEGACY_RETRACTION, "retract").is_some());
+        let legacy_form =
+            || element.child(FASTENING, "apply-to").filter(|it| it.child(LEGACY_RETRACTION, "retract").is_some());
         let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
         let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
         // Up to version 0.3, XEP-0424 names the message by its origin id.

@@ -102,7 +102,9 @@ impl Room {
             let requested: BTreeSet<_> = requested.collect::<Result<_, _>>().map_err(|_| Condition::NotAcceptable)?;
             let has_affiliation =
                 |person: &BareJid| self.affiliates.get(person).is_some_and(|it| it.affiliation == affiliation);
-            for person in self.affiliates.keys().filter(|person| has_affiliation(person) && !requested.contains(*person)) {
+            for person in
+                self.affiliates.keys().filter(|person| has_affiliation(person) && !requested.contains(*person))
+            {
                 changes.entry(person.clone()).or_insert(Affiliation::None);
             }
             changes.extend(

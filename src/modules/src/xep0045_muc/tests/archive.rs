@@ -41,7 +41,10 @@ fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
     send_groupchat(&crone, "Thrice");
     assert!(hag.takes().is_some_and(|expected| !String::from_utf8_lossy(&expected.content).contains("crone1")));
     let archive_xml = archive();
-    assert!(archive_xml.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"), "{archive_xml}");
+    assert!(
+        archive_xml.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"),
+        "{archive_xml}"
+    );
     configure(&crone, &[("whois", "moderators")]);
     world.forget_received();
     let archive_xml = archive();

@@ -149,7 +149,10 @@ fn domain_ban_applies_to_its_unaffiliated_users() {
         std::iter::from_fn(|| hag.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
     assert!(removed, "the domain ban removes an unaffiliated occupant");
     send_groupchat(&crone, "Alone");
-    assert!(std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()), "the domain ban does not remove the owner");
+    assert!(
+        std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()),
+        "the domain ban does not remove the owner"
+    );
 }
 
 /// A large room broadcasts presence only for moderators and for occupants who speak.
@@ -160,7 +163,11 @@ fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let late_joiner = world.online("hecate@example.com/broom");
     join(&late_joiner, "hecate");
-    assert_eq!(std::iter::from_fn(|| late_joiner.takes()).count(), 2 + 1 + 1, "two other occupants, self-presence, subject");
+    assert_eq!(
+        std::iter::from_fn(|| late_joiner.takes()).count(),
+        2 + 1 + 1,
+        "two other occupants, self-presence, subject"
+    );
     world.nobody_receives_anything();
     send_groupchat(&late_joiner, "Have I not reason");
     for user in [&crone, &hag] {

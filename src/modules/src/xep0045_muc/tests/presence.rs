@@ -196,6 +196,7 @@ fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
     world.set_undecided(true);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
     world.set_undecided(false);
+    crone.receives_nothing();
     world.forget_received();
     send_groupchat(&hag, "Still here");
     assert!(crone.takes().is_some());

@@ -199,7 +199,8 @@ fn golden_shard_snapshot_decodes_to_the_same_state() {
     formats::check(FOLDER, "shard-snapshot", &records, |records| {
         read_snapshots(records, |state| {
             let state = ShardState::decode(state).expect("a state");
-            let (sessions, departed) = (state.all_records().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
+            let (sessions, departed) =
+                (state.all_records().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
             format!("{} given; {sessions:?}; departed: {departed:?}", state.last_session())
         })
     });

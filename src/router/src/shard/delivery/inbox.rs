@@ -82,7 +82,8 @@ impl Inbox {
         if let Err(at) = self.finished.binary_search(&sequence.0) {
             self.finished.insert(at, sequence.0);
         }
-        let prefix_length = self.finished.iter().zip(self.accepted + 1..).take_while(|(done, next)| **done == *next).count();
+        let prefix_length =
+            self.finished.iter().zip(self.accepted + 1..).take_while(|(done, next)| **done == *next).count();
         if prefix_length == 0 {
             return None;
         }

@@ -11,12 +11,12 @@ mod csi;
 mod hand_over;
 mod hibernation;
 mod inbox;
+mod limits;
 mod mailbox;
 mod outbox;
 mod receipts;
 mod resumption;
 mod sending;
-mod limits;
 #[cfg(test)]
 mod tests;
 
@@ -36,9 +36,9 @@ use vesta_xmpp::hash::HashMap;
 
 use self::csi::CsiBuffer;
 use self::inbox::Inbox;
+use self::limits::SlowReader;
 use self::mailbox::Mailbox;
 use self::outbox::{ByMessage, ReleasedGuards, is_to_bare_jid};
-use self::limits::SlowReader;
 use crate::routing::AckGuard;
 use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
@@ -120,7 +120,13 @@ pub struct DeliveryFollowUp {
 
 impl Delivery {
     pub fn new(shard: ShardId, term: Term, dedup_table: Arc<DedupTable>) -> Self {
-        Self { shard, term, dedup_table, sessions: Mutex::new(Some(HashMap::default())), slow_reader: SlowReader::default() }
+        Self {
+            shard,
+            term,
+            dedup_table,
+            sessions: Mutex::new(Some(HashMap::default())),
+            slow_reader: SlowReader::default(),
+        }
     }
 
     fn id(&self, number: u64) -> SessionId {

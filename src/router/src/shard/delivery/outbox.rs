@@ -317,7 +317,11 @@ impl Outbox {
     }
 
     /// Drops the queued stanzas that the manager reports it already has, and delayed broadcasts from an earlier leader.
-    pub fn apply_announcement(&mut self, entries: &ReceivedMessages, high_water_marks: &HighWaterMarks) -> ReleasedGuards {
+    pub fn apply_announcement(
+        &mut self,
+        entries: &ReceivedMessages,
+        high_water_marks: &HighWaterMarks,
+    ) -> ReleasedGuards {
         self.seen_messages.merge(entries);
         if self.first_sequence.is_some() {
             return ReleasedGuards::new();

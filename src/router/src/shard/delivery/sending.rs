@@ -32,7 +32,12 @@ type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 impl Delivery {
     /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
     /// leadership has ended.
-    pub fn deliver(&self, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> Option<DeliveryFollowUp> {
+    pub fn deliver(
+        &self,
+        targets: &[SessionKey],
+        stanza: &Arc<Envelope>,
+        guard: &AckGuard,
+    ) -> Option<DeliveryFollowUp> {
         // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
         let outgoing = Outgoing { stanza, entry: BroadcastEntry::of(stanza), target_count: targets.len(), guard };
@@ -103,7 +108,8 @@ impl Delivery {
         }
         let dedup_hash = self.dedup_table.hash_key((number, entry.map(|entry| entry.source), stanza.stored_id()));
         let may_be_duplicate = is_retransmitted || (is_offline && entry.is_none());
-        let is_duplicate = may_be_duplicate && (mailbox.has_received(stanza, entry) || self.dedup_table.contains(dedup_hash));
+        let is_duplicate =
+            may_be_duplicate && (mailbox.has_received(stanza, entry) || self.dedup_table.contains(dedup_hash));
         if !is_duplicate {
             self.dedup_table.insert(dedup_hash);
             return false;

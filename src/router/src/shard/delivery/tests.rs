@@ -283,7 +283,11 @@ fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let vanished_resource = Jid::parse("juliet@example.com/gone").expect("a JID");
-    delivery.deliver(&[KEY, other], &Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource)), &AckGuard::none());
+    delivery.deliver(
+        &[KEY, other],
+        &Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource)),
+        &AckGuard::none(),
+    );
     for (key, remaining, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
         let undelivered = delivery.remove_session(key, &remaining).undelivered;
         assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [others]);
@@ -369,7 +373,8 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
     };
     let announce = |received, entries: &[u64]| {
         let received_messages = ReceivedMessages::new(0, entries.iter().copied());
-        let progress = SessionProgress { received: Sequence(received), received_messages, ..SessionProgress::default() };
+        let progress =
+            SessionProgress { received: Sequence(received), received_messages, ..SessionProgress::default() };
         delivery.on_announced(KEY, link.clone(), progress);
     };
     announce(4, &[10]);
@@ -463,7 +468,8 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
 fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
     let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
-    let entry = |id: &str, stored_id, flags| Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) });
+    let entry =
+        |id: &str, stored_id, flags| Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) });
     let progress = SessionProgress {
         received: Sequence(2),
         received_messages: ReceivedMessages::new(0, [10, 20]),

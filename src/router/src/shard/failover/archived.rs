@@ -93,8 +93,9 @@ impl Failover {
 
     fn sessions_with_pending_redeliveries(&self) -> Vec<SessionKey> {
         self.state.read(|state| {
-            let with_pending =
-                state.all_records().filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
+            let with_pending = state
+                .all_records()
+                .filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
             with_pending.map(|record| record.session.key).collect()
         })
     }
@@ -121,8 +122,7 @@ mod tests {
         let numbers = |redeliveries: Vec<Redelivery>| {
             redeliveries.iter().map(|redelivery| redelivery.key.number).collect::<Vec<_>>()
         };
-        let redeliveries =
-            [redelivery(1, IDS_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
+        let redeliveries = [redelivery(1, IDS_PER_PROPOSAL - 1), redelivery(2, 0), redelivery(3, 2), redelivery(4, 1)];
         assert_eq!(numbers(first_batch(redeliveries.iter().cloned())), [1, 3]);
         assert_eq!(numbers(first_batch(redeliveries[3..].iter().cloned())), [4]);
         assert_eq!(

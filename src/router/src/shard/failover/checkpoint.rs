@@ -92,8 +92,14 @@ impl Failover {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks } =
-            progress;
+        let SessionProgress {
+            received,
+            delivered,
+            accepted,
+            sent,
+            received_messages: received_messages,
+            high_water_marks,
+        } = progress;
         ToRouter::Announce {
             term,
             session,
@@ -117,7 +123,14 @@ impl Failover {
             (self.delivery.delivered_messages(key, delivered), self.delivery.high_water_marks(key, delivered));
         self.announcement(
             record,
-            SessionProgress { received: delivered, delivered, accepted, sent: accepted, received_messages, high_water_marks },
+            SessionProgress {
+                received: delivered,
+                delivered,
+                accepted,
+                sent: accepted,
+                received_messages,
+                high_water_marks,
+            },
         )
     }
 

@@ -88,7 +88,9 @@ impl Failover {
             let is_not_hibernating = |record: &Record| !self.delivery.is_hibernating(record.session.key);
             if is_full_scan {
                 let mut dormant = lost.clone();
-                state.all_records().for_each(|record| dormant.retain(|name| *name != record.manager || !is_not_hibernating(record)));
+                state
+                    .all_records()
+                    .for_each(|record| dormant.retain(|name| *name != record.manager || !is_not_hibernating(record)));
                 *self.detached.hibernating_only_managers.lock() = dormant;
             }
             let is_only_on_leader = |record: &&Record| {

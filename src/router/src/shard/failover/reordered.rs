@@ -20,7 +20,8 @@ const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Whether this leader has the only copy of a message: it is not archived, and no sender will retransmit it.
 fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJid) -> bool {
     let is_archived = || stanza.to_element().is_ok_and(|it| StanzaId::of(&it, account.as_str()).is_some());
-    let is_message = is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
+    let is_message =
+        is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::COPY) && stanza.can_be_deduplicated();
     is_message && !guard.is_awaited() && (stanza.stored_id() == 0 || !is_archived())
 }
 

@@ -87,9 +87,13 @@ impl ShardLeader {
         if !backlogged.hibernating.is_empty() {
             self.failover.replicate_hibernating_messages(&backlogged.hibernating);
         }
-        let over_account_limit = backlogged.with_backlog.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
-        for key in
-            backlogged.overflowing.into_iter().chain(over_account_limit).filter(|key| !self.failover.begin_hibernation(*key))
+        let over_account_limit =
+            backlogged.with_backlog.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
+        for key in backlogged
+            .overflowing
+            .into_iter()
+            .chain(over_account_limit)
+            .filter(|key| !self.failover.begin_hibernation(*key))
         {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             self.router.metrics.count_outbox_overflow();

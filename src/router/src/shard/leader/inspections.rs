@@ -49,7 +49,8 @@ impl PendingInspections {
 
     fn release(&self, sender: &Jid, to: &Option<BareJid>, token: &Arc<CancellationToken>) {
         let mut release_tokens = self.release_tokens.lock();
-        if let Some(own) = release_tokens.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
+        if let Some(own) =
+            release_tokens.get_mut(sender).filter(|own| own.get(to).is_some_and(|it| Arc::ptr_eq(it, token)))
         {
             own.remove(to);
             if own.is_empty() {
@@ -85,7 +86,13 @@ impl ShardLeader {
     pub fn submit_after_inspections(self: &Arc<Self>, sender: &Jid, work: Work) {
         match self.inspections.predecessors(sender, None) {
             predecessors if predecessors.is_empty() => self.submit_or_refuse(sender, work),
-            predecessors => self.run_after_predecessors(sender.clone(), None, predecessors, std::future::ready(work), Self::submit_or_refuse),
+            predecessors => self.run_after_predecessors(
+                sender.clone(),
+                None,
+                predecessors,
+                std::future::ready(work),
+                Self::submit_or_refuse,
+            ),
         }
     }
 

@@ -23,11 +23,11 @@ mod forwarding;
 mod frames;
 mod inspections;
 mod offline;
+mod outbox_limits;
 mod peer_calls;
 mod ports;
 mod process;
 mod queues;
-mod outbox_limits;
 mod work;
 mod writes;
 
@@ -101,13 +101,20 @@ impl ShardLeader {
         let (shard, dedup_table) = (ShardId(fence.shard), Arc::<DedupTable>::default());
         let bootstrap_generation =
             router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
-        let state = Arc::new(ReplicatedState { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
+        let state =
+            Arc::new(ReplicatedState { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
         let delivery = Arc::new(Delivery::new(shard, state.term(), dedup_table.clone()));
         let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
         let (quorum_since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
             peers: Peers::new(router.clone(), fence, state.ended.clone(), dedup_table.clone()),
-            failover: Arc::new(Failover::new(router.clone(), state.clone(), delivery.clone(), dedup_table, leader.clone())),
+            failover: Arc::new(Failover::new(
+                router.clone(),
+                state.clone(),
+                delivery.clone(),
+                dedup_table,
+                leader.clone(),
+            )),
             lifecycle: Lifecycle {
                 quorum_since,
                 is_transferring,

@@ -246,7 +246,11 @@ impl RoutingPorts for ShardPorts<'_> {
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
                 self.guard.record_if_error(&stanza);
-                router.route(RoutedStanza { stanza, ingress: self.next_ingress_id(), guard: self.guard.clone_for_routing() });
+                router.route(RoutedStanza {
+                    stanza,
+                    ingress: self.next_ingress_id(),
+                    guard: self.guard.clone_for_routing(),
+                });
             }
         }
     }
@@ -265,7 +269,8 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
-        let command = AccountCommand { account: entity.clone(), action: AccountAction::SendIq { is_set: true, payload } };
+        let command =
+            AccountCommand { account: entity.clone(), action: AccountAction::SendIq { is_set: true, payload } };
         match self.leader.state.ended.run_until_cancelled(self.leader.router.administer(command)).await {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),

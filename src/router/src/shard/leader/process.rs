@@ -52,7 +52,8 @@ async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: W
         Work::AdmitLogin { manager, request, verified } => {
             let ports = ShardPorts::new(leader);
             let login_result = engine.admit(account, *verified, &ports).await;
-            let generation = engine.admitted_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
+            let generation =
+                engine.admitted_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
             match ports.finish() {
                 true => leader.router.send_login_verdict(&manager, request, login_result, generation),
                 false => leader.router.redirect(leader.shard, &manager, request),
@@ -196,14 +197,17 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     }
     let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
-    if dedup_id.is_some_and(|(dedup_key, sequence)| is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)) {
+    if dedup_id.is_some_and(|(dedup_key, sequence)| {
+        is_duplicate_or_superseded(leader, &account.jid, &stanza, dedup_key, sequence)
+    }) {
         leader.router.metrics.count_duplicate();
         // The first copy's ack guard may be lost by now, so make this duplicate wait until the managers have the first copy.
         match stanza.unstored_dedup_key() {
             Some(key) => ports.await_unlogged(&account.jid, key),
-            None => {
-                ports.sessions(&account.jid).iter().for_each(|it| leader.delivery.await_last_stanza(it.key.number, &guard))
-            }
+            None => ports
+                .sessions(&account.jid)
+                .iter()
+                .for_each(|it| leader.delivery.await_last_stanza(it.key.number, &guard)),
         }
         ports.finish();
         return guard.done();
@@ -225,7 +229,13 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
 }
 
 /// Whether a stanza is a duplicate, or has been superseded.
-fn is_duplicate_or_superseded(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, dedup_key: KeyHash, sequence: u64) -> bool {
+fn is_duplicate_or_superseded(
+    leader: &ShardLeader,
+    account: &BareJid,
+    stanza: &Envelope,
+    dedup_key: KeyHash,
+    sequence: u64,
+) -> bool {
     let Some(newest) = leader.failover.window.dedup_table.newest(dedup_key) else { return false };
     // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
@@ -267,7 +277,8 @@ async fn bind(
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
-    let (manager_name, at, min_session) = (manager.name.clone(), clock::now(), leader.state.max_session_of_earlier_generations());
+    let (manager_name, at, min_session) =
+        (manager.name.clone(), clock::now(), leader.state.max_session_of_earlier_generations());
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,

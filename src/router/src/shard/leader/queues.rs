@@ -115,7 +115,8 @@ impl Queues {
             // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
             return PushOutcome::Run(slot.start(jid), work);
         }
-        if slot.queued.len() >= QUEUED_MAX && work.may_be_refused() && !slot.has_capacity_for(work.sender().map(party)) {
+        if slot.queued.len() >= QUEUED_MAX && work.may_be_refused() && !slot.has_capacity_for(work.sender().map(party))
+        {
             return PushOutcome::Full(Box::new(work));
         }
         if work.has_top_priority() {

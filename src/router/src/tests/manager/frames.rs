@@ -35,7 +35,8 @@ impl Manager {
             Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
                 let is_current = term >= self.term(shard);
                 // The manager accepts no deliveries for sessions whose client has left.
-                let is_stream_closing = |target: &Target| self.is_stream_closing(SessionId { shard, number: target.session });
+                let is_stream_closing =
+                    |target: &Target| self.is_stream_closing(SessionId { shard, number: target.session });
                 let live_targets: Vec<_> = targets.into_iter().filter(|target| !is_stream_closing(target)).collect();
                 let mut is_accepted = is_current && !live_targets.is_empty();
                 for target in live_targets.iter().filter(|_| is_current) {

@@ -8,9 +8,9 @@ use vesta_xmpp::{Element, Envelope, Flags, MessageType, PresenceType, StanzaType
 
 use super::client::{Client, ClientEvent};
 use super::harness::{SimulatedUser, account, account_number_of};
+use super::join_state::JoinState;
 use super::occupants::OccupancyChange;
 use super::rooms;
-use super::join_state::JoinState;
 
 const ARCHIVE_QUERY: &str = "<iq type='set' id='missed'><query xmlns='urn:xmpp:mam:2'><set \
      xmlns='http://jabber.org/protocol/rsm'><max>500</max><before/></set></query></iq>";
@@ -135,7 +135,8 @@ impl ChatUser {
         let from = stanza.from.as_ref().and_then(|from| account_number_of(from.as_str()));
         match stanza.kind {
             StanzaType::Message(MessageType::Error) => {
-                let line = stanza.id.as_deref().and_then(TestMessage::from_id).expect("an error's id names a sent message");
+                let line =
+                    stanza.id.as_deref().and_then(TestMessage::from_id).expect("an error's id names a sent message");
                 tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.record(Event::Bounced(line));
             }

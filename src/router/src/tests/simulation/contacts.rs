@@ -74,7 +74,8 @@ impl Subscriptions {
         let has_no_violations = || self.violations_for(one, &harness.users).is_empty();
         let choice = harness.rng.below(30);
         let may_leave = choice == 0 && harness.users[one as usize].is_idle() && has_no_violations();
-        let is_presence_current_everywhere = (0..USERS).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
+        let is_presence_current_everywhere =
+            (0..USERS).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
         let user = &mut harness.users[one as usize];
         match choice {
             0 if may_leave && is_presence_current_everywhere => user.client.log_out(),

@@ -165,8 +165,10 @@ impl<P: SimulatedUser> Harness<P> {
         violations
             .extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
         let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));
-        violations
-            .extend(detached.map(|account| RuleViolation::new("SessionKept", format!("{account} still has a detached session"))));
+        violations.extend(
+            detached
+                .map(|account| RuleViolation::new("SessionKept", format!("{account} still has a detached session"))),
+        );
         violations
     }
 
@@ -174,7 +176,8 @@ impl<P: SimulatedUser> Harness<P> {
     fn has_detached_session(&self, account: &BareJid) -> bool {
         let shard = shard(account);
         let shard_leader = self.world.leader(shard).and_then(|name| self.world.router(name).active_shard_leader(shard));
-        shard_leader
-            .is_some_and(|shard_leader| shard_leader.state.read(|state| state.records(account).any(|it| it.detached().is_some())))
+        shard_leader.is_some_and(|shard_leader| {
+            shard_leader.state.read(|state| state.records(account).any(|it| it.detached().is_some()))
+        })
     }
 }

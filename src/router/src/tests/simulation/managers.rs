@@ -50,7 +50,9 @@ impl Managers {
         config.tls.reload_every = NEVER;
         config.resumption.timeout = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
-        self.handles.push(Some(ConnectionManager::start(config, dialer, None, Metrics::default()).expect("the manager starts")));
+        self.handles.push(Some(
+            ConnectionManager::start(config, dialer, None, Metrics::default()).expect("the manager starts"),
+        ));
     }
 
     /// The numbers of the managers that accept connections.

@@ -17,7 +17,8 @@ mod tests {
 
     #[test]
     fn room_messages_from_different_senders_must_arrive_in_archive_order() {
-        let [first, second, third] = [(1, 1), (2, 1), (1, 2)].map(|(from, sequence)| TestMessage { from, to: 9, sequence });
+        let [first, second, third] =
+            [(1, 1), (2, 1), (1, 2)].map(|(from, sequence)| TestMessage { from, to: 9, sequence });
         let archive = [first, second, third].map(|line| ArchivedMessage { id: String::new(), test_message: Ok(line) });
         assert_eq!(out_of_order(&archive, &[first, second, third]).len(), 0);
         assert_eq!(out_of_order(&archive, &[first, third]).len(), 0, "a missed message is not out of order");

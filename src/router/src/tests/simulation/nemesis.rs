@@ -231,8 +231,11 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
     let Some(second) = second else { return world.start(first).await.expect("the router rejoins") };
     // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
-    let third =
-        world.permanent_routers().into_iter().find(|name| ![first, second].contains(name)).expect("the cluster has a third router");
+    let third = world
+        .permanent_routers()
+        .into_iter()
+        .find(|name| ![first, second].contains(name))
+        .expect("the cluster has a third router");
     world.network.partition(second);
     world.crash(third);
     sleep(rng.milliseconds(1..1_000)).await;

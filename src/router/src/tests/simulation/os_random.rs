@@ -17,7 +17,7 @@ thread_local! {
 /// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already seeded keep their seed.
 pub(super) fn seed_thread(rng: Rng) {
     SEEDED_RNG.set(Some(rng));
-    vesta_connection_manager::repeat_chance(|| crate::clock::random::<1>()[0]);
+    vesta_connection_manager::set_random_source(|| crate::clock::random::<1>()[0]);
 }
 
 #[unsafe(no_mangle)]

@@ -60,9 +60,11 @@ pub(super) async fn run(seed: u64) -> Outcome {
     harness.settle().await;
 
     let mut violations = harness.cluster_violations();
-    let with_new_session = harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
+    let with_new_session =
+        harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
     violations.extend(
-        with_new_session.map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
+        with_new_session
+            .map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
     );
     let seen = harness.users.iter().map(|it| {
         (

@@ -13,18 +13,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_modules::xep0045_muc;
 use vesta_tests::ledger::check::{Rule, check};
-use vesta_tests::ledger::history::{Account, Event, History, ArchivedMessage};
+use vesta_tests::ledger::history::{Account, ArchivedMessage, Event, History};
 use vesta_tests::ledger::test_message::TestMessage;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::bugs::Bug;
 use super::chat_user::ChatUser;
 use super::harness::{Harness, start_routers};
+use super::join_state::{JoinState, is_present};
 use super::message_order::out_of_order;
 use super::nemesis;
 use super::occupants::{is_last_message_refused, unexpected_changes};
 use super::runs::{Outcome, RuleViolation};
-use super::join_state::{JoinState, is_present};
 use crate::tests::world::eventually;
 
 const DOMAIN: &str = "rooms.example.com";
@@ -168,7 +168,8 @@ fn visitor_violations(users: &[ChatUser]) -> Vec<RuleViolation> {
             let with_wrong_view = observers
                 .filter(|it| is_present(&it.occupancy_changes, *room, visitor.number) != (*state == JoinState::Joined));
             found_violations.extend(
-                with_wrong_view.map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))),
+                with_wrong_view
+                    .map(|it| RuleViolation::new("TrueOccupants", format!("{details}, unknown to {}", it.number))),
             );
         }
     }
@@ -197,7 +198,12 @@ fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
 }
 
 /// Returns a room's rule violations as seen by one occupant.
-fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &[ArchivedMessage]) -> Vec<RuleViolation> {
+fn violations_for(
+    users: &[ChatUser],
+    occupant: &ChatUser,
+    room: u32,
+    archive: &[ArchivedMessage],
+) -> Vec<RuleViolation> {
     let seen = messages_received_in_room(occupant, room);
     let received: Vec<TestMessage> =
         seen.iter().filter_map(|it| if let Event::Received(line) = it { Some(*line) } else { None }).collect();
@@ -207,7 +213,8 @@ fn violations_for(users: &[ChatUser], occupant: &ChatUser, room: u32, archive: &
     violations
         .retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
     let mut found_violations: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
-    found_violations.extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
+    found_violations
+        .extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
     if has_lost_session(occupant) || is_visitor(occupant.number) {
         return found_violations;
     }

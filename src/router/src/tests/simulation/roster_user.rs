@@ -106,7 +106,8 @@ impl RosterUser {
     }
 
     fn handle_stanza(&mut self, stanza: &Envelope) {
-        let from = stanza.from.as_ref().and_then(|from| account_number_of(from.as_str())).filter(|it| *it != self.number);
+        let from =
+            stanza.from.as_ref().and_then(|from| account_number_of(from.as_str())).filter(|it| *it != self.number);
         let id = stanza.id.as_deref().unwrap_or_default().to_owned();
         tracing::debug!(talker = self.number, from, id, "received {:?} {:?}", stanza.kind, stanza.content);
         match (stanza.kind, from) {
@@ -118,8 +119,10 @@ impl RosterUser {
             (StanzaType::Iq(IqType::Set), None) => self.update_roster(stanza),
             (StanzaType::Iq(IqType::Get), _) => {
                 if let Some(id) = self.received_requests.replace(id) {
-                    self.violations
-                        .push(RuleViolation::new("NothingDoubled", format!("{} received request {id} twice", self.number)));
+                    self.violations.push(RuleViolation::new(
+                        "NothingDoubled",
+                        format!("{} received request {id} twice", self.number),
+                    ));
                 }
                 self.client.send(Envelope { from: None, ..stanza.result(None) });
             }

@@ -131,12 +131,15 @@ impl Initiating {
         offered: &[String],
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Result<(Kind, &'static str, Vec<u8>), Failure> {
-        let (offers, no_mechanism) = (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
+        let (offers, no_mechanism) =
+            (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
         if self.options.certificate && offers("EXTERNAL") {
             return Ok((Kind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
         }
         if self.options.anonymous {
-            return offers("ANONYMOUS").then(|| (Kind::NoServerProof, "ANONYMOUS", Vec::new())).ok_or_else(no_mechanism);
+            return offers("ANONYMOUS")
+                .then(|| (Kind::NoServerProof, "ANONYMOUS", Vec::new()))
+                .ok_or_else(no_mechanism);
         }
         if let Some(token) = self.options.bearer.clone() {
             let request = bearer::Request {

@@ -196,7 +196,8 @@ enum Phase {
 impl Initiating {
     /// Creates a state machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
-        let (resumption, salted, tls, options, mechanism, pipelined_login, unauthenticated_features) = Default::default();
+        let (resumption, salted, tls, options, mechanism, pipelined_login, unauthenticated_features) =
+            Default::default();
         Self {
             config,
             resumption,
@@ -413,7 +414,7 @@ fn on_bind_response(answer: &Envelope, features: Element) -> Step {
         }
         StanzaType::Iq(IqType::Error) => {
             let error = iq.child(ns::CLIENT, "error").map(StanzaError::from_element);
-            Err(error.map_or(Failure::Protocol("an error without cause"), Failure::Bind))
+            Err(error.map_or(Failure::Protocol("an error without a condition"), Failure::Bind))
         }
         _ => Err(Failure::Protocol("an element out of order")),
     }

@@ -329,7 +329,9 @@ impl Receiving {
             (_, Event::Item(Item::Close)) => vec![Action::Close.into()],
             // RFC 6120 §4.9.1.1: a stream error is not answered with another one.
             (_, Event::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => vec![Action::Close.into()],
-            (State::Header { account }, Event::Item(Item::Open(header))) => self.on_stream_header(&header, account, random),
+            (State::Header { account }, Event::Item(Item::Open(header))) => {
+                self.on_stream_header(&header, account, random)
+            }
             (State::Unauthenticated, Event::Item(item)) => self.on_unauthenticated_item(item, random),
             (State::Responding(login), Event::Item(item)) => self.on_sasl_response(login, &item),
             (State::Inline(inline), Event::Item(item)) => self.continue_task(inline, &item),
@@ -469,7 +471,8 @@ impl Receiving {
     }
 
     fn is_registration(&self, stanza: &Envelope) -> bool {
-        let is_addressed_to_host = stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
+        let is_addressed_to_host =
+            stanza.to.as_ref().is_none_or(|to| self.host.as_ref().is_some_and(|host| *to == **host));
         is_addressed_to_host
             && matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set))
             && stanza.payload.as_ref().is_some_and(|payload| {

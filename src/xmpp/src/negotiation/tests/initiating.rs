@@ -58,7 +58,8 @@ fn tls_is_used_wherever_it_is_offered() {
 
 #[test]
 fn client_aborts_on_server_protocol_violation() {
-    let is_protocol_failure = |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
+    let is_protocol_failure =
+        |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
     assert!(is_protocol_failure(outcome(&[&OPEN.replace(" version='1.0'", "")])));
     assert!(is_protocol_failure(outcome(&[&OPEN.replace("im.example.com", "evil.example")])));
     assert!(is_protocol_failure(outcome(&[OPEN, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));

@@ -11,8 +11,9 @@ fn stripped(content: &str) -> (Envelope, usize) {
     let found = items(&format!("<message xmlns:s='urn:xmpp:sid:0'>{content}</message>"));
     let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
     let mut envelope = envelope.clone();
-    let removed =
-        envelope.strip_server_asserted(|address| address.domain() == "capulet.example").expect("the content was scanned");
+    let removed = envelope
+        .strip_server_asserted(|address| address.domain() == "capulet.example")
+        .expect("the content was scanned");
     (envelope, removed)
 }
 

@@ -1,6 +1,6 @@
 //! Tests the scanner against hostile input: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to its caller.
 
-use super::{HEADER, scan_error, error_in_stream, error_with_limits, items, scan};
+use super::{HEADER, error_in_stream, error_with_limits, items, scan, scan_error};
 use crate::StreamError;
 use crate::scan::{Item, Limits, ScanError};
 use crate::stream_error::StreamCondition;

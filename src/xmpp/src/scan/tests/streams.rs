@@ -1,6 +1,6 @@
 //! Tests the scanner on complete streams (RFC 6120 §4, §9).
 
-use super::{HEADER, scan_error, error_in_stream, items, scan};
+use super::{HEADER, error_in_stream, items, scan, scan_error};
 use crate::envelope::{Flags, IqType, MessageType, Name, StanzaType};
 use crate::scan::{Item, Limits, ScanError, Scanner, StreamHeader};
 use crate::stanza_error::Condition;

@@ -114,7 +114,9 @@ fn ack_for_an_unsent_stanza_is_ignored() {
 fn stored_messages_count_as_received_up_to_the_clients_position() {
     let mut outbox = Outbox::fresh();
     for stored_id in [10, 20, 30] {
-        outbox.push(Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) }), 0).expect("the outbox has capacity");
+        outbox
+            .push(Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) }), 0)
+            .expect("the outbox has capacity");
     }
     send_all(&mut outbox);
     assert_eq!(outbox.delivered_messages(Sequence(2)), ReceivedMessages::new(0, [10, 20]));

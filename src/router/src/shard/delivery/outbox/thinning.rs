@@ -88,7 +88,9 @@ impl Outbox {
             let is_dropped = match importance {
                 Importance::Needed => false,
                 Importance::Superseded => true,
-                Importance::RoomMessage { newer_count, is_archived } => newer_count >= if is_archived { archived } else { unarchived },
+                Importance::RoomMessage { newer_count, is_archived } => {
+                    newer_count >= if is_archived { archived } else { unarchived }
+                }
             };
             if is_dropped {
                 self.usage.remove(&it.stanza);
