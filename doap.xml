@@ -283,7 +283,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.6.3</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>a stanza is counted when all that it brought forth is done, durable where it has to be; resumption at any connection manager</xmpp:note>
+        <xmpp:note>a stanza is acknowledged once it is fully processed and, where required, stored; resumption at any connection manager</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
@@ -446,7 +446,7 @@
         <xmpp:status>complete</xmpp:status>
         <xmpp:version>1.0.0</xmpp:version>
         <xmpp:since>0.1.0</xmpp:since>
-        <xmpp:note>presence and chat states wait, the last of each sender</xmpp:note>
+        <xmpp:note>buffers the latest presence and chat state of each sender</xmpp:note>
       </xmpp:SupportedXep>
     </implements>
     <implements>
