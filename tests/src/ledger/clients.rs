@@ -329,7 +329,7 @@ impl Clients {
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
                     history::Event::Acked(test_message) if test_message.to == number => {
-                        drop(expected.insert(*test_message))
+                        expected.insert(*test_message);
                     }
                     history::Event::Bounced(test_message) => drop(bounced.insert(*test_message)),
                     _ => {}

@@ -221,14 +221,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             high_water_marks,
             ..
         } => {
-            let progress = SessionProgress {
-                received,
-                delivered,
-                accepted,
-                sent,
-                received_messages: received_messages,
-                high_water_marks,
-            };
+            let progress = SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks };
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
         ToRouter::Taken { receipt, refused } => {

@@ -187,16 +187,16 @@ fn two_clients_of_one_account_share_a_nick() {
     ));
 }
 
-/// If the shard cannot commit a change, no presence is broadcast and the room stays unchanged.
+/// An exit is broadcast before it is committed. If the shard cannot commit it, the user is still an occupant.
 #[test]
-fn uncommitted_occupant_change_is_not_applied_or_broadcast() {
+fn uncommitted_exit_is_broadcast_but_not_applied() {
     let world = world();
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
     let wise = world.connect("wiccarocks@example.net/laptop");
     world.set_undecided(true);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
     world.set_undecided(false);
-    crone.receives_nothing();
+    assert!(crone.takes().is_some(), "the exit is broadcast");
     world.forget_received();
     send_groupchat(&hag, "Still here");
     assert!(crone.takes().is_some());

@@ -92,14 +92,7 @@ impl Failover {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let SessionProgress {
-            received,
-            delivered,
-            accepted,
-            sent,
-            received_messages: received_messages,
-            high_water_marks,
-        } = progress;
+        let SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks } = progress;
         ToRouter::Announce {
             term,
             session,
@@ -169,14 +162,8 @@ impl Failover {
                     high_water_marks,
                     ..
                 }) => {
-                    let progress = SessionProgress {
-                        received,
-                        delivered,
-                        accepted,
-                        sent,
-                        received_messages: received_messages,
-                        high_water_marks,
-                    };
+                    let progress =
+                        SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks };
                     is_restored = self.delivery.restore_checkpoint(key, progress);
                 }
                 Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_restored => {

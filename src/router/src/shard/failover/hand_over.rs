@@ -106,7 +106,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
     };
     let (key, progress) = (
         SessionKey { number, epoch: epoch.0 },
-        SessionProgress { received, delivered, accepted, sent, received_messages: received_messages, high_water_marks },
+        SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks },
     );
     let mut snapshot = MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
     for frame in frames {
