@@ -167,14 +167,14 @@ fn service_domain_with_stored_data_cannot_move_to_another_host() {
         ctl(access, &format!("pubsub create pubsub.{eu} news")).await;
         ctl(access, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
         assert!(refusal(format!("domain remove {eu}")).await.contains("den@rooms."));
-        assert!(refusal(format!("domain add rooms.{eu}")).await.contains("has stored data of"));
+        assert!(refusal(format!("domain add rooms.{eu}")).await.contains("holds data of"));
         ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
         ctl(access, &format!("room close den@rooms.{eu}")).await;
 
         // A disabled module claims the service domain, and would take it over once the other host is removed.
         ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
         assert_eq!(claim("pubsub.eu").await, 200);
-        assert!(refusal(format!("domain remove {eu}")).await.contains("has stored data of"));
+        assert!(refusal(format!("domain remove {eu}")).await.contains("holds data of"));
         assert_eq!(claim("chat").await, 200);
         ctl(access, &format!("domain remove {eu}")).await;
         assert_eq!(claim("pubsub.eu").await, 409);
