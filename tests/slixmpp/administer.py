@@ -42,15 +42,15 @@ async def administer(ports, domain, password, certificate):
 
     assert not await commands(romeo, service)
     known = await commands(juliet, service)
-    await refused("forbidden", romeo.plugin["xep_0050"].send_command(service, known["Make a room"]))
+    await refused("forbidden", romeo.plugin["xep_0050"].send_command(service, known["Create a room"]))
 
-    await carry_out(juliet, service, known["Make a room"], room="tomb", owner=f"romeo@{domain}", name="The tomb")
+    await carry_out(juliet, service, known["Create a room"], room="tomb", owner=f"romeo@{domain}", name="The tomb")
     await romeo.configure(room, publicroom="0")
     listed = await juliet.plugin["xep_0050"].send_command(service, known["All rooms"])
     assert {"room": room, "name": "The tomb"} in listed["command"]["form"].get_items(), f"{listed}"
 
     await romeo.rooms.join_muc_wait(room, "romeo")
-    await carry_out(juliet, service, known["End a room"], room=room, reason="Dawn")
+    await carry_out(juliet, service, known["Destroy a room"], room=room, reason="Dawn")
     await romeo.wait_for("unavailable", "romeo", "none", (110,))
     await refused("item-not-found", romeo.rooms.get_room_config(room))
     await asyncio.gather(romeo.disconnect(), juliet.disconnect())
