@@ -170,14 +170,6 @@ impl StoredId {
     }
 }
 
-impl WriteContinuation {
-    /// The former name of [`WriteContinuation::noop`].
-    #[deprecated(note = "renamed to `noop`")]
-    pub fn nothing() -> Self {
-        Self::noop()
-    }
-}
-
 #[cfg(any(test, feature = "testing"))]
 mod testing {
     use vesta_xmpp::BareJid;
@@ -185,7 +177,15 @@ mod testing {
     use crate::hooks::Activity;
     use crate::message_store::{MessageEntry, StoredId};
     use crate::testing::{Actor, Bug, MemoryStore};
-    use crate::{Fence, StoreError};
+    use crate::{Fence, StoreError, WriteContinuation};
+
+    impl WriteContinuation {
+        /// The former name of [`WriteContinuation::noop`].
+        #[deprecated(note = "renamed to `noop`")]
+        pub fn nothing() -> Self {
+            Self::noop()
+        }
+    }
 
     impl MemoryStore {
         /// The former name of [`MemoryStore::set_unavailable`].
