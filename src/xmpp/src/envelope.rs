@@ -214,6 +214,8 @@ impl Flags {
     pub const BULK: Flags = Flags(1 << 22);
     /// The `to` attribute is written as the recipient's bare JID. Set by servers on a stanza without `to`.
     pub const TO_BARE: Flags = Flags(1 << 23);
+    /// A request that each recipient's account processes, even if it has no session. Set by servers on a stanza without `to`.
+    pub const TO_ACCOUNTS: Flags = Flags(1 << 24);
 
     /// Whether a message carries a chat state and no other significant content.
     pub fn is_chat_state_alone(self) -> bool {

@@ -2,17 +2,17 @@
 //! stale.
 
 use std::any::Any;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::sync::atomic::{AtomicU64, Ordering};
 
+use bytes::Bytes;
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::groups::Groups;
 use super::hooks::{Direction, RuleSet};
+use super::stored_keys::StoredKeys;
 use super::timers::Timers;
 use crate::data::ports::Ports;
 use crate::data::roster::Roster;
-use crate::data::store::{Change, StoreError};
+use crate::data::store::{Change, StoreError, UNFINISHED_IMPORT_KEY};
 use crate::data::writes::{DEDUP_ENTRIES_MAX, INITIAL_DEDUP_ENTRIES, MessageStoreCache};
 
 /// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
@@ -31,12 +31,20 @@ pub struct Account {
     pub(crate) is_watched: bool,
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
-    /// A Bloom filter of the keys of the account's stored values. Most values are absent, so one query then serves all modules.
-    key_filter: Option<AtomicU64>,
+    keys: StoredKeys,
+    /// Whether an import was still writing the account's data when the keys were loaded.
+    is_being_imported: bool,
     retain_caches: bool,
     pub(crate) timers: Timers,
     /// Values cached by modules, one per type.
-    modules: Vec<Box<dyn Any + Send + Sync>>,
+    modules: Vec<ModuleValue>,
+}
+
+#[derive(Debug)]
+struct ModuleValue {
+    value: Box<dyn Any + Send + Sync>,
+    /// The approximate memory use, if the module has stated it.
+    bytes: Option<usize>,
 }
 
 impl Account {
@@ -51,7 +59,8 @@ impl Account {
             rules: None,
             is_watched: false,
             groups: None,
-            key_filter: None,
+            keys: StoredKeys::default(),
+            is_being_imported: false,
             retain_caches: false,
             timers: Timers::default(),
             modules: Vec::new(),
@@ -75,26 +84,61 @@ impl Account {
         self.retain_caches = true;
     }
 
-    /// Whether to keep the caches while the account has no sessions: a module has asked for it, or the message store's state is loaded.
+    /// Whether to keep values of unknown size while the account is offline: a module has asked for it, or the message store's state is loaded.
     pub fn is_worth_keeping(&self) -> bool {
         self.retain_caches || self.message_store.is_loaded()
     }
 
-    /// `false` if the account certainly has no value under this key.
-    pub(crate) async fn may_have_key(&mut self, ports: &dyn Ports, key: &str) -> Result<bool, StoreError> {
-        if self.key_filter.is_none() {
-            ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
-            let keys = ports.store().data_keys(&self.jid).await?;
-            self.key_filter = Some(keys.iter().fold(0, |bits, key| bits | key_bit(key)).into());
-        }
-        Ok(self.key_filter.as_ref().is_some_and(|bits| bits.load(Ordering::Relaxed) & key_bit(key) != 0))
+    /// The approximate memory use of the caches that remain after [`Account::drop_unsized_values`]. `None` if they must not be kept while
+    /// the account is offline: they are empty, or an import may be about to change the data.
+    pub fn offline_cache_bytes(&self) -> Option<usize> {
+        let rules = self.rules.iter().flat_map(|rules| &rules.0).map(|rules| rules.bytes());
+        let values = self.modules.iter().filter_map(|value| value.bytes);
+        let bytes = self.roster.as_ref().map_or(0, |roster| roster.bytes)
+            + self.keys.bytes()
+            + rules.chain(values).sum::<usize>();
+        let has_data = !self.is_known_missing() && (bytes > 0 || self.message_store.is_loaded());
+        ((has_data || self.retain_caches) && !self.is_being_imported)
+            .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
     }
 
-    /// Adds the changes' keys to the Bloom filter. Must be called before the changes are written.
+    /// Whether modules have cached values without stating their size.
+    pub fn has_unsized_values(&self) -> bool {
+        self.modules.iter().any(|value| value.bytes.is_none())
+    }
+
+    /// Drops the values that modules have cached without stating their size.
+    pub fn drop_unsized_values(&mut self) {
+        self.modules.retain(|value| value.bytes.is_some());
+    }
+
+    /// Reads a stored value. A missing value costs no query once the account's keys are loaded.
+    pub(crate) async fn value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
+        match self.keys.contains(key) {
+            Some(false) => return Ok(None),
+            Some(true) => {}
+            None => {
+                ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
+                let keys = ports.store().data_keys(&self.jid).await?;
+                self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
+                self.keys = StoredKeys::new(&keys);
+                if !keys.iter().any(|it| it == key) {
+                    return Ok(None);
+                }
+            }
+        }
+        let value = ports.store().data(&self.jid, key).await?;
+        if value.is_none() {
+            self.keys.remove(key);
+        }
+        Ok(value)
+    }
+
+    /// Records the keys that the changes add. Must be called before the changes are written.
     pub(crate) fn record_keys(&self, changes: &[Change]) {
         for change in changes {
-            if let (Change::DataPut { key, .. }, Some(bits)) = (change, &self.key_filter) {
-                bits.fetch_or(key_bit(key), Ordering::Relaxed);
+            if let Change::DataPut { key, .. } = change {
+                self.keys.insert(key);
             }
         }
     }
@@ -106,25 +150,32 @@ impl Account {
 
     /// Returns the module value of type `T` cached for this account.
     pub fn cached<T: Send + Sync + 'static>(&self) -> Option<&T> {
-        self.modules.iter().find_map(|value| value.downcast_ref())
+        self.modules.iter().find_map(|it| it.value.downcast_ref())
     }
 
     /// Caches a module's value, replacing any of the same type. The value is discarded when the account is removed or its caches are
     /// dropped.
     pub fn cache<T: Send + Sync + 'static>(&mut self, value: T) {
         self.forget_cached::<T>();
-        self.modules.push(Box::new(value));
+        self.modules.push(ModuleValue { value: Box::new(value), bytes: None });
+    }
+
+    /// Like [`Account::cache`], for a value that other users' requests need and that takes about `bytes` of memory. It stays cached while
+    /// the account is offline, within `storage.cache_size`.
+    pub fn cache_sized<T: Send + Sync + 'static>(&mut self, value: T, bytes: usize) {
+        self.forget_cached::<T>();
+        self.modules.push(ModuleValue { value: Box::new(value), bytes: Some(bytes) });
     }
 
     /// Discards a module's cached value, for example after a failed write that may still have been applied.
     pub fn forget_cached<T: Send + Sync + 'static>(&mut self) {
-        self.modules.retain(|value| !value.is::<T>());
+        self.modules.retain(|it| !it.value.is::<T>());
     }
 
     /// Removes and returns a module's cached value.
     pub fn take_cached<T: Send + Sync + 'static>(&mut self) -> Option<T> {
-        let at = self.modules.iter().position(|value| value.is::<T>())?;
-        self.modules.swap_remove(at).downcast().ok().map(|value| *value)
+        let at = self.modules.iter().position(|it| it.value.is::<T>())?;
+        self.modules.swap_remove(at).value.downcast().ok().map(|value| *value)
     }
 
     /// Discards the cached values of all modules.
@@ -181,14 +232,10 @@ impl Account {
         self.roster = None;
         self.rules = None;
         self.groups = None;
-        self.key_filter = None;
+        self.keys = StoredKeys::default();
         self.message_store.invalidate();
         self.modules.clear();
     }
-}
-
-fn key_bit(key: &str) -> u64 {
-    1 << (BuildHasherDefault::<DefaultHasher>::default().hash_one(key) % 64)
 }
 
 impl Account {

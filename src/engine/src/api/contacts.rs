@@ -55,6 +55,16 @@ impl Context<'_> {
         Ok(Contacts { account, groups, roster: Cow::Borrowed(self.account.roster(self.ports).await?) })
     }
 
+    /// Like [`Context::contacts`], but without the shared groups, which cost a query while the account is offline.
+    pub async fn personal_contacts(&mut self) -> Result<Contacts<'_>, StoreError> {
+        let account = self.account.jid.clone();
+        Ok(Contacts {
+            account,
+            groups: Groups::default(),
+            roster: Cow::Borrowed(self.account.roster(self.ports).await?),
+        })
+    }
+
     /// The contacts of another local account, from the store.
     pub async fn contacts_of(&self, account: &BareJid) -> Result<Contacts<'static>, StoreError> {
         let roster = Cow::Owned(self.store().roster(account).await?.into());

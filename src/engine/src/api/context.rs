@@ -103,10 +103,7 @@ impl<'a> Context<'a> {
 
     /// Reads one of the account's stored values. A missing value usually costs no query.
     pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
-        match self.account.may_have_key(self.ports, key).await? {
-            true => self.store().data(&self.account.jid, key).await,
-            false => Ok(None),
-        }
+        self.account.value(self.ports, key).await
     }
 
     /// Waits until no write of an earlier leader can still arrive. Call it before caching data read from [`Context::store`].

@@ -37,6 +37,11 @@ pub enum FilterDecision {
 pub trait Rules: Debug + Send + Sync {
     /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
+
+    /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be cheap to call.
+    fn bytes(&self) -> usize {
+        1024
+    }
 }
 
 /// Loads accounts' rules. After a change, the module calls [`Context::reload_filters`].

@@ -64,6 +64,13 @@ impl Context<'_> {
         self.send(DeliveryClass::StateUpdate, signal, &to);
     }
 
+    /// Like [`Context::signal`], at the cost of one frame per shard. The signal may arrive twice.
+    pub fn signal_many(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
+        let (signal, mut to) = self.signal_stanza(name, topic, body, to);
+        to.retain(|to| self.may_send(&signal, to));
+        self.ports.fan_out_request(signal, to);
+    }
+
     /// Sends a [`Signal`] by [fan-out](Context::fan_out), which skips the local accounts that have no session.
     pub fn signal_online(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, to) = self.signal_stanza(name, topic, body, to);

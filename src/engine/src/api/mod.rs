@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `module`, `hooks`, `event`, `filter`, `disco` | a module, and the extension points at which the engine calls it |
 //! | `context`, `messaging`, `timers`, `extensions` | the operations available to a module during an event |
-//! | `account`, `groups`, `contacts` | the caches of the event's account |
+//! | `account`, `stored_keys`, `groups`, `contacts` | the caches of the event's account |
 //! | `service` | domains with entities, such as rooms |
 //! | `http` | routes on the web listener |
 //! | `deployment` | the virtual hosts with their hooks |
@@ -23,6 +23,7 @@ pub mod http;
 mod messaging;
 pub mod module;
 pub mod service;
+mod stored_keys;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timers;

@@ -107,6 +107,12 @@ pub trait RoutingPorts {
     /// Sends a state update without `to` once per shard. Local accounts without a session are skipped.
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
 
+    /// Sends an idempotent request without `to` to each of these addresses, whether or not they have sessions. The local accounts of one
+    /// shard share a frame.
+    fn fan_out_request(&self, stanza: Envelope, to: Vec<Jid>) {
+        self.send(DeliveryClass::StateUpdate, &Arc::new(stanza), &to);
+    }
+
     /// Sends an administrator's IQ set with this payload to an entity, on whichever router leads its shard, and awaits the result. An
     /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
     ///

@@ -71,6 +71,15 @@ impl RosterItem {
         };
     }
 
+    /// The approximate memory use in a [`Roster`], including the spare capacity of its tree.
+    fn bytes(&self) -> usize {
+        let texts: usize = self.groups.iter().chain(&self.name).map(|text| size_of::<String>() + text.len()).sum();
+        size_of::<(Jid, Self)>() * 3 / 2
+            + self.contact.as_str().len()
+            + texts
+            + self.pending_in.as_ref().map_or(0, Bytes::len)
+    }
+
     /// Whether the item holds no state worth storing.
     pub(crate) fn is_blank(&self) -> bool {
         !self.listed && !self.approved && State::of(self) == State::None
@@ -98,17 +107,30 @@ impl RosterItem {
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     pub(crate) version: u64,
+    /// Changed only by [`Roster::save`].
     pub(crate) items: BTreeMap<Jid, RosterItem>,
+    /// The approximate memory use of the items.
+    pub(crate) bytes: usize,
 }
 
 impl From<StoredRoster> for Roster {
     fn from(stored: StoredRoster) -> Self {
+        let bytes = stored.items.iter().map(RosterItem::bytes).sum();
         let items = stored.items.into_iter().map(|item| (item.contact.clone(), item)).collect();
-        Self { version: stored.version, items }
+        Self { version: stored.version, items, bytes }
     }
 }
 
 impl Roster {
+    /// Adds or replaces an item, or removes it if it is blank.
+    pub(crate) fn save(&mut self, item: RosterItem) {
+        self.bytes -= self.items.remove(&item.contact).as_ref().map_or(0, RosterItem::bytes);
+        if !item.is_blank() {
+            self.bytes += item.bytes();
+            self.items.insert(item.contact.clone(), item);
+        }
+    }
+
     /// Whether `entity`, by its bare JID, is subscribed to the account's presence.
     pub fn is_subscriber(&self, entity: &Jid) -> bool {
         self.items.get(entity.bare_str()).is_some_and(|item| State::of(item).is_contact_subscribed())

@@ -188,6 +188,9 @@ pub struct ItemEntry {
     pub bytes: u64,
 }
 
+/// The key of the value that marks an account's import as unfinished. The value is the import's name.
+pub const UNFINISHED_IMPORT_KEY: &str = "import";
+
 /// Every position of a collection.
 pub const ALL_POSITIONS: RangeInclusive<u64> = 0..=i64::MAX as u64;
 
@@ -355,6 +358,17 @@ pub trait Store: Send + Sync + 'static {
         changes: Vec<Change>,
         done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
     );
+
+    /// Like [`Store::submit`], for changes that may wait some milliseconds to share a commit with later ones.
+    fn submit_deferrable(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        changes: Vec<Change>,
+        done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
+    ) {
+        self.submit(fence, account, changes, done);
+    }
 
     /// Checks that the database responds, for the readiness probe.
     async fn ping(&self) -> Result<(), StoreError>;

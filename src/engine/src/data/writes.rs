@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaType};
 
 use super::dedup::{DedupHashes, KeyHash};
 use super::entity::Outgoing;
@@ -70,6 +70,13 @@ impl WriteContinuation {
     pub fn noop() -> Self {
         let stanza = Arc::new(Envelope::new(StanzaType::Message(vesta_xmpp::MessageType::Chat)));
         Self { number: 0, step: Step::SentQueued { stanza } }
+    }
+
+    /// Whether the write stores only a receipt or a read marker, whose delay by some milliseconds nobody notices.
+    pub fn is_deferrable(&self) -> bool {
+        let (Step::Received { stanza, .. } | Step::Sent { stanza, .. }) = &self.step else { return false };
+        let has_any = |flags: [Flags; 2]| flags.into_iter().any(|flag| stanza.flags.has(flag));
+        has_any([Flags::RECEIPT, Flags::MARKER]) && !has_any([Flags::BODY, Flags::CONTENT])
     }
 
     /// The sender, if the queued stanza is an IQ.

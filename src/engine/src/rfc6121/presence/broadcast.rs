@@ -74,11 +74,14 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         }
     }
     load_contacts(context).await?;
-    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions) {
-        // Probe from the full JID, so that only this resource gets the answers.
-        let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
-        send(context, probe.with_to(contact.clone()));
-    }
+    // Probe from the full JID, so that only this resource gets the answers.
+    let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe)).with_from(session.jid.clone());
+    let contacts = context.account.last_known_roster().into_iter().flat_map(Roster::subscriptions);
+    let contacts = contacts
+        .filter(|to| context.may_send(&probe, to) && context.domain_kind(to.domain()).is_some())
+        .cloned()
+        .collect();
+    context.ports.fan_out_request(probe, contacts);
     // The flag `MAYBE_APPLIED` keeps a member who has just left the group from answering the probe with `unsubscribed`.
     let probe = Envelope {
         flags: Flags::BULK | Flags::MAYBE_APPLIED,

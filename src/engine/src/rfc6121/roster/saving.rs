@@ -42,11 +42,7 @@ pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     }
     roster.version = version;
     let contact = item.contact.clone();
-    if item.is_blank() {
-        roster.items.remove(&contact);
-    } else {
-        roster.items.insert(contact.clone(), item);
-    }
+    roster.save(item);
     Ok(Push(visible.then_some(contact)))
 }
 

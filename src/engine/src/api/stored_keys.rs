@@ -1,0 +1,51 @@
+//! Caches which keys an account has values for. Most values are absent, so one query then serves all modules.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The set is reloaded each time it has grown by this many keys, because it does not notice removals.
+const RELOAD_STEP: usize = 256;
+
+/// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record its keys through a
+/// shared reference.
+#[derive(Debug, Default)]
+pub(super) struct StoredKeys(Mutex<Option<Vec<u64>>>);
+
+impl StoredKeys {
+    pub(super) fn new(keys: &[String]) -> Self {
+        let mut hashes: Vec<_> = keys.iter().map(|key| hash(key)).collect();
+        hashes.sort_unstable();
+        Self(Mutex::new(Some(hashes)))
+    }
+
+    /// Whether the key may have a value. `None` if the keys are not loaded.
+    pub(super) fn contains(&self, key: &str) -> Option<bool> {
+        self.hashes().as_ref().map(|hashes| hashes.binary_search(&hash(key)).is_ok())
+    }
+
+    pub(super) fn insert(&self, key: &str) {
+        let mut loaded = self.hashes();
+        let Some(hashes) = loaded.as_mut() else { return };
+        if let Err(at) = hashes.binary_search(&hash(key)) {
+            hashes.insert(at, hash(key));
+            loaded.take_if(|hashes| hashes.len() % RELOAD_STEP == 0);
+        }
+    }
+
+    pub(super) fn remove(&self, key: &str) {
+        let removed = hash(key);
+        self.hashes().iter_mut().for_each(|hashes| hashes.retain(|it| *it != removed));
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.hashes().as_deref().map_or(0, size_of_val)
+    }
+
+    fn hashes(&self) -> MutexGuard<'_, Option<Vec<u64>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn hash(key: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(key)
+}
