@@ -62,7 +62,7 @@ pub(crate) async fn items(
     limit: u32,
 ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
     let sql = "SELECT key, place, CAST(length(value) AS BIGINT) AS bytes, value FROM collection_items \
-               WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4 ORDER BY place DESC LIMIT $5";
+               WHERE account = $1 AND collection = $2 AND place BETWEEN $3 AND $4 ORDER BY place DESC LIMIT $5 + 0";
     let (first, last) = (Value::number(*positions.start()), Value::number(*positions.end()));
     let values = [Value::Text(account.as_str()), Value::Text(collection), first, last, Value::Integer(limit.into())];
     let rows = reader.rows(sql, &values).await?;

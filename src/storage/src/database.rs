@@ -3,6 +3,8 @@
 //!
 //! Reads take a connection from a pool. Each writer has its own [`Connection`]. The writer keeps it after a rejected statement and drops
 //! it after any other error, which makes the database roll back.
+//!
+//! Frequent statements write `LIMIT $n + 0`. With a plain parameter there, SQLite parses and plans the statement again for each execution.
 
 mod bulk;
 pub(crate) mod postgres;
@@ -27,6 +29,7 @@ use vesta_xmpp::Jid;
 pub(crate) use bulk::{BulkStatement, ColumnType};
 
 use crate::fault::{Fault, OpenError};
+use crate::metrics::METRICS;
 use crate::{PostgresOptions, SQLITE_READERS};
 
 static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
@@ -134,7 +137,10 @@ impl Database {
             // A statement that changes many rows journals the original pages in case it fails. By default, that journal spills to a file
             // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.
             .pragma("temp_store", "MEMORY");
-        let pool = SqlitePoolOptions::new().max_connections(SQLITE_READERS).connect_lazy_with(readers);
+        let pool = SqlitePoolOptions::new()
+            .max_connections(SQLITE_READERS)
+            .test_before_acquire(false)
+            .connect_lazy_with(readers);
         Database::Sqlite { options: Box::new(options), pool, file: SyncHandle::default() }
     }
 
@@ -226,6 +232,7 @@ pub(crate) enum Connection {
 impl Connection {
     /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become stale.
     pub(crate) async fn begin(&mut self) -> Result<(), Fault> {
+        METRICS.statements.inc();
         match self {
             Connection::Sqlite(connection) => connection.execute("BEGIN IMMEDIATE").await.map(drop)?,
             Connection::Postgres(connection) => connection.execute("BEGIN").await.map(drop)?,
@@ -235,6 +242,7 @@ impl Connection {
 
     /// Commits. After an error, it is unknown whether the commit took effect.
     pub(crate) async fn commit(&mut self) -> Result<(), Fault> {
+        METRICS.statements.inc();
         match self {
             Connection::Sqlite(connection) => connection.execute("COMMIT").await.map(drop)?,
             Connection::Postgres(connection) => connection.execute("COMMIT").await.map(drop)?,
@@ -304,7 +312,7 @@ where
     }
 }
 
-/// Binds the parameters to a statement.
+/// Binds the parameters to a statement, and counts it as sent.
 fn bind<'q, DB>(sql: &'static str, values: &[Value<'_>]) -> Result<Query<'q, DB, DB::Arguments>, sqlx::Error>
 where
     DB: sqlx::Database,
@@ -317,6 +325,7 @@ where
     for<'t> &'t [u8]: Encode<'t, DB> + Type<DB>,
     for<'t> Option<&'t [u8]>: Encode<'t, DB> + Type<DB>,
 {
+    METRICS.statements.inc();
     let mut arguments = DB::Arguments::default();
     Arguments::reserve(&mut arguments, values.len(), values.iter().map(Value::size).sum());
     let mut query = sqlx::query_with::<DB, _>(sql, arguments);

@@ -10,12 +10,19 @@ use vesta_xmpp::hash::HashMap;
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::Fault;
 
+/// A fence as input columns of a bulk statement.
+pub(crate) const FENCE_COLUMNS: [(&str, ColumnType); 3] =
+    [("shard", ColumnType::Integer), ("generation", ColumnType::Integer), ("term", ColumnType::Integer)];
+
+pub(crate) fn fence_values<'a>(fence: &Fence) -> [Value<'a>; 3] {
+    [Value::Integer(fence.shard.into()), Value::number(fence.generation), Value::number(fence.term)]
+}
+
 static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
-    let columns = [("shard", ColumnType::Integer), ("generation", ColumnType::Integer), ("term", ColumnType::Integer)];
     let statement = "INSERT INTO fences (shard, generation, term) SELECT shard, generation, term FROM rows WHERE shard IS NOT NULL \
                      ON CONFLICT (shard) DO UPDATE SET generation = excluded.generation, term = excluded.term \
                      WHERE (fences.generation, fences.term) <= (excluded.generation, excluded.term) RETURNING shard";
-    BulkStatement::new(&columns, statement)
+    BulkStatement::new(&FENCE_COLUMNS, statement)
 });
 
 /// The results of one transaction's fence checks. The shards' fence rows stay locked until the transaction ends.
@@ -50,10 +57,7 @@ impl FenceChecks {
     }
 
     async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {
-        let row = |fence: &Fence| {
-            [Value::Integer(fence.shard.into()), Value::number(fence.generation), Value::number(fence.term)]
-        };
-        let values: Vec<_> = fences.iter().flat_map(row).collect();
+        let values: Vec<_> = fences.iter().flat_map(fence_values).collect();
         let rows = connection.query_bulk(&ADVANCE_FENCES, &values).await?;
         let passed = rows.iter().map(|row| row.number("shard")).collect::<Result<Vec<_>, _>>()?;
         for fence in fences {

@@ -16,8 +16,7 @@ use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
 use crate::verifiers::encode_keys;
 
-/// The key of the value that marks an account's import as unfinished. The value is the import's name.
-pub const UNFINISHED_IMPORT_KEY: &str = "import";
+pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 
 /// One piece of imported data for an account or entity.
 #[derive(Debug)]
@@ -258,7 +257,7 @@ impl Writer {
         messages.flush(&mut self.connection).await
     }
 
-    /// Marks this import's accounts as complete.
+    /// Marks this import's accounts as complete, and makes running routers drop their caches.
     pub async fn finish(mut self) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE key = $1 AND account IN \
                    (SELECT account FROM account_data WHERE key = $1 AND value = $2 ORDER BY account LIMIT 10000)";
@@ -268,6 +267,7 @@ impl Writer {
             .await?
             > 0
         {}
+        self.connection.execute(crate::cache_epoch::RAISE, &[]).await?;
         self.connection.close().await;
         Ok(())
     }

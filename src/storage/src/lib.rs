@@ -3,7 +3,8 @@
 //! | module | subject |
 //! |---|---|
 //! | `store` | the implementation of [`Store`], with most reads |
-//! | `verifiers` | batched credential reads for logins |
+//! | `batched`, `verifiers`, `account_reads` | reads that share a statement: credentials, and the data that leaders cache |
+//! | `cache_epoch` | tells running routers that their caches are out of date |
 //! | `reader` | reads that retry while the database is unavailable |
 //! | `operation` | the SQL of all writes except those to the message store |
 //! | `message_store` | the SQL of the message store: append, page, find accounts with offline messages, prune |
@@ -36,8 +37,11 @@
 //! automatically.
 
 mod access;
+mod account_reads;
 pub mod administration;
 pub mod audit;
+mod batched;
+mod cache_epoch;
 mod checkpoint;
 mod collections;
 mod copy;
@@ -78,6 +82,8 @@ use tokio_util::task::TaskTracker;
 use tracing::{Instrument, info, info_span, warn};
 use vesta_engine::StoreError;
 
+use account_reads::AccountReads;
+use batched::BatchedRead;
 pub use copy::{CopyError, SqliteCopy, snapshot};
 use database::Database;
 pub use durability::Durability;
@@ -134,6 +140,7 @@ pub struct SqlStore {
     database: Arc<Database>,
     reader: Reader,
     verifiers: Verifiers,
+    reads: AccountReads,
     pruner: Pruner,
     /// Whether new archive entries are indexed. The writers share it.
     is_indexed: Arc<AtomicBool>,
@@ -235,13 +242,14 @@ impl SqlStore {
             })
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
-        let (verifiers, batch_reader) = Verifiers::new(reader.clone(), stop.clone());
-        tasks.spawn(batch_reader.run());
+        let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
+        let (verifiers, reads) = (Verifiers(start(&verifiers::VERIFIER)), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
             reader,
             verifiers,
+            reads,
             pruner: Pruner::default(),
             is_indexed,
             writers,
@@ -279,7 +287,8 @@ impl SqlStore {
     /// Samples the queues and the connection pool for the metrics.
     pub fn report_load(&self) {
         metrics::WRITES.report(self.writers.iter().map(Queue::level).collect());
-        metrics::LOGIN_READS.report(self.verifiers.level());
+        metrics::LOGIN_READS.report(self.verifiers.0.level());
+        metrics::ACCOUNT_READS.report(self.reads.level());
         match &*self.database {
             Database::Postgres(server) => metrics::METRICS.record_pool(&server.pool),
             Database::Sqlite { pool, .. } => metrics::METRICS.record_pool(pool),

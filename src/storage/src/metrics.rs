@@ -15,9 +15,13 @@ pub(crate) static LOGIN_READS: Queue = Queue::new(
     "database_login_read",
     "Credential lookups waiting for the database. When full, logins fail temporarily.",
 );
+pub(crate) static ACCOUNT_READS: Queue = Queue::new(
+    "database_account_read",
+    "Reads of rosters, values and last items waiting for their batch. When full, further reads wait.",
+);
 
 /// The store's bounded queues.
-pub static QUEUES: [&Queue; 2] = [&WRITES, &LOGIN_READS];
+pub static QUEUES: [&Queue; 3] = [&WRITES, &LOGIN_READS, &ACCOUNT_READS];
 
 type Label = [(&'static str, &'static str); 1];
 
@@ -27,6 +31,8 @@ pub(crate) struct Metrics {
     durations: Family<Label, Histogram>,
     errors: Family<Label, Counter>,
     pub(crate) writes: Counter,
+    pub(crate) statements: Counter,
+    pub(crate) batched_reads: Counter,
     messages: Family<Label, Counter>,
     connections: Family<Label, Gauge>,
     connections_limit: Gauge,
@@ -75,6 +81,8 @@ pub fn register(registry: &mut Registry) {
     registry.register("operation_duration_seconds", help, metrics.durations.clone());
     registry.register("errors", "Failed attempts at a read statement or a write transaction", metrics.errors.clone());
     registry.register("writes", "Writes committed. One transaction holds many", metrics.writes.clone());
+    registry.register("statements", "SQL statements sent, including BEGIN and COMMIT", metrics.statements.clone());
+    registry.register("batched_reads", "Reads of the kinds that can share a statement", metrics.batched_reads.clone());
     let help = "Messages written for the archive or for offline delivery. A message can count as both";
     registry.register("stored_messages", help, metrics.messages.clone());
     registry.register("connections", "Connections in the read pool, by state", metrics.connections.clone());

@@ -26,6 +26,8 @@ pub(crate) struct Write {
     pub(crate) account: BareJid,
     pub(crate) operation: Operation,
     pub(crate) reply: Reply,
+    /// Whether the write may wait briefly for others to share its commit.
+    pub(crate) is_deferrable: bool,
     /// The write's share of the byte budget, released on drop.
     _reservation: Option<Reservation>,
 }
@@ -39,7 +41,7 @@ enum ReplyTarget {
     Callback(Mutex<Callback>),
 }
 
-type Callback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
+pub(crate) type Callback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 impl Reply {
     pub(crate) fn send(mut self, outcome: Outcome) {
@@ -109,7 +111,7 @@ impl Queue {
     /// Queues an operation and waits until it is durable.
     pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
         let (task, outcome) = oneshot::channel();
-        self.enqueue(fence, account, operation, ReplyTarget::Task(task));
+        self.enqueue(fence, account, operation, ReplyTarget::Task(task), false);
         outcome.await.unwrap_or_else(|_| {
             Err(StoreError::Unavailable("the store was closed before the operation completed".into()))
         })
@@ -117,10 +119,15 @@ impl Queue {
 
     /// Queues an operation. `done` is called when the operation is durable or has failed.
     pub(crate) fn submit(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
-        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)));
+        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), false);
     }
 
-    fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget) {
+    /// Like [`Queue::submit`], for an operation that may wait briefly for others to share its commit.
+    pub(crate) fn submit_deferrable(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
+        self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), true);
+    }
+
+    fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget, is_deferrable: bool) {
         let reply = Reply(Some(target));
         let queue_full_error = || {
             crate::metrics::WRITES.record_overflow();
@@ -129,7 +136,8 @@ impl Queue {
         let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else {
             return reply.send(queue_full_error());
         };
-        let write = Write { fence, account: account.clone(), operation, reply, _reservation: Some(reservation) };
+        let write =
+            Write { fence, account: account.clone(), operation, reply, is_deferrable, _reservation: Some(reservation) };
         match self.writes.try_send(write) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(write)) => write.reply.send(queue_full_error()),
@@ -155,7 +163,7 @@ impl Queue {
 impl Write {
     /// Creates a write whose result is discarded.
     pub(crate) fn without_reply(fence: Fence, account: BareJid, operation: Operation) -> Self {
-        Self { fence, account, operation, reply: Reply(None), _reservation: None }
+        Self { fence, account, operation, reply: Reply(None), is_deferrable: false, _reservation: None }
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use vesta_engine::StoreError;
 
 use crate::Readiness;
-use crate::database::{Database, Row, Value};
+use crate::database::{BulkStatement, Database, Row, Value};
 use crate::fault::Fault;
 use crate::metrics::METRICS;
 use crate::retry::RetryPolicy;
@@ -36,10 +36,26 @@ impl Reader {
 
     /// Runs a statement and returns all rows. A retry may run the statement twice.
     pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
+        self.with_retries(|database| database.rows(sql, values)).await
+    }
+
+    /// Like [`Reader::rows`], for a bulk statement.
+    pub(crate) async fn bulk_rows(
+        &self,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, StoreError> {
+        self.with_retries(|database| database.bulk_rows(bulk, values)).await
+    }
+
+    async fn with_retries<'a, F>(&'a self, attempt: impl Fn(&'a Database) -> F) -> Result<Vec<Row>, StoreError>
+    where
+        F: Future<Output = Result<Vec<Row>, Fault>>,
+    {
         let mut retry_state = self.retry.begin_operation();
         loop {
             let started = Instant::now();
-            let rows = self.ready_database()?.rows(sql, values).await;
+            let rows = attempt(self.ready_database()?).await;
             METRICS.record_operation("read", started.elapsed(), rows.is_ok());
             retry_state.record_attempt(rows.as_ref().err());
             match rows {

@@ -7,18 +7,20 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::login::{Access, Generation};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
-use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::store::{AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier};
+use vesta_engine::store::{
+    ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
+};
 use vesta_engine::{Fence, Store, StoreError, Timestamp};
 use vesta_xmpp::sasl::Hash;
-use vesta_xmpp::{BareJid, Jid, Secret};
+use vesta_xmpp::{BareJid, Secret};
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::Fault;
 use crate::message_store::offline;
 use crate::message_store::page::MessageQuery;
-use crate::operation::{Operation, OperationOutput, subscription_name};
+use crate::operation::{Operation, OperationOutput};
+use crate::queue::Callback;
 
 #[async_trait]
 impl Store for SqlStore {
@@ -124,14 +126,7 @@ impl Store for SqlStore {
     }
 
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
-        // A single statement, so that the version and the items come from one snapshot.
-        let sql = "SELECT a.roster_version, i.contact, i.name, i.item_groups, i.subscription, \
-                   i.pending_out, i.pending_in, i.approved, i.listed \
-                   FROM accounts a LEFT JOIN roster_items i ON i.account = a.account WHERE a.account = $1";
-        let rows = self.reader.rows(sql, &[Value::Text(account.as_str())]).await?;
-        let version = rows.first().map_or(Ok(0), |row| row.number("roster_version"))?;
-        let items = rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, Fault>>()?;
-        Ok(StoredRoster { version, items })
+        self.reads.roster(account).await
     }
 
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
@@ -167,9 +162,7 @@ impl Store for SqlStore {
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
-        let sql = "SELECT value FROM account_data WHERE account = $1 AND key = $2";
-        let row = self.reader.row(sql, &[Value::Text(account.as_str()), Value::Text(key)]).await?;
-        Ok(row.map(|row| row.get::<Vec<u8>>("value")).transpose()?.map(Bytes::from))
+        self.reads.value(account, key).await
     }
 
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -180,11 +173,7 @@ impl Store for SqlStore {
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        let rows = self
-            .reader
-            .rows("SELECT key FROM account_data WHERE account = $1", &[Value::Text(account.as_str())])
-            .await?;
-        Ok(rows.iter().map(|row| row.get("key")).collect::<Result<_, Fault>>()?)
+        self.reads.keys(account).await
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
@@ -215,6 +204,10 @@ impl Store for SqlStore {
         positions: RangeInclusive<u64>,
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
+        if limit == 1 && positions.end() >= ALL_POSITIONS.end() {
+            let last = self.reads.last_item(account, collection).await?;
+            return Ok(Vec::from_iter(last.filter(|(entry, _)| positions.contains(&entry.position))));
+        }
         collections::items(&self.reader, account, collection, positions, limit).await
     }
 
@@ -232,7 +225,7 @@ impl Store for SqlStore {
         // Few accounts have the key, so CROSS JOIN forces SQLite to start from `account_data`.
         let sql = "SELECT d.account, d.value FROM account_data d CROSS JOIN accounts a \
                    WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 \
-                   ORDER BY d.account LIMIT $4";
+                   ORDER BY d.account LIMIT $4 + 0";
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
         let rows = self.reader.rows(sql, &values).await?;
@@ -253,6 +246,13 @@ impl Store for SqlStore {
     ) {
         match self.reader.ready_database() {
             Ok(_) => self.writer(fence.shard).submit(fence, account, Operation::Change(changes), done),
+            Err(error) => done(Err(error)),
+        }
+    }
+
+    fn submit_deferrable(&self, fence: Fence, account: &BareJid, changes: Vec<Change>, done: Callback) {
+        match self.reader.ready_database() {
+            Ok(_) => self.writer(fence.shard).submit_deferrable(fence, account, Operation::Change(changes), done),
             Err(error) => done(Err(error)),
         }
     }
@@ -345,28 +345,4 @@ fn read_account(row: &Row) -> Result<AccountRecord, Fault> {
 pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, Fault> {
     let account = row.get::<String>("account")?;
     BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
-}
-
-/// Reads a roster item. Returns `None` for the single row without a contact that an empty roster yields.
-fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
-    let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
-    let groups: String = row.get("item_groups")?;
-    Ok(Some(RosterItem {
-        contact: Jid::parse(&contact).map_err(|error| Fault::Broken(format!("contact {contact}: {error}")))?,
-        name: row.get("name")?,
-        groups: serde_json::from_str(&groups)
-            .map_err(|error| Fault::Broken(format!("groups of a contact: {error}")))?,
-        subscription: read_subscription(&row.get::<String>("subscription")?)?,
-        pending_out: row.get("pending_out")?,
-        pending_in: row.get::<Option<Vec<u8>>>("pending_in")?.map(Bytes::from),
-        approved: row.get("approved")?,
-        listed: row.get("listed")?,
-    }))
-}
-
-fn read_subscription(name: &str) -> Result<Subscription, Fault> {
-    let all = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
-    all.into_iter()
-        .find(|subscription| subscription_name(*subscription) == name)
-        .ok_or_else(|| Fault::Broken(format!("a contact has the subscription {name}")))
 }

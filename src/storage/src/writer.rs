@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
-use vesta_engine::StoreError;
+use vesta_engine::store::Change;
+use vesta_engine::{Fence, StoreError};
 use vesta_xmpp::BareJid;
 
 use crate::checkpoint;
@@ -22,18 +23,23 @@ use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
 use crate::fault::Fault;
 use crate::fence::FenceChecks;
 use crate::message_store::append::PendingEntries;
+use crate::message_store::fenced_append::{self, FencedEntry};
 use crate::metrics::METRICS;
-use crate::operation::Operation;
+use crate::operation::{Operation, OperationOutput};
 use crate::queue::{ByteBudget, Outcome, Queue, Write};
 use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
 const BATCH_MAX: usize = 1024;
-/// A batch of this size suggests that more writes are coming, so the next batch waits briefly to fill.
+/// A batch with this many writes that are not deferrable suggests that more writes are coming, so the next batch waits briefly to fill.
 const BUSY_BATCH_MIN: usize = 4;
 /// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
 /// millisecond resolution, so the actual wait is 1 ms longer.
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
+/// How long deferrable writes wait for a commit that is needed anyway. Receipts and read markers are two thirds of a conversation's rows.
+const DEFERRAL_MAX: Duration = Duration::from_millis(25);
+/// This many deferrable writes are worth a commit of their own.
+const DEFERRED_WRITES_MAX: usize = 16;
 
 /// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {
@@ -44,6 +50,8 @@ pub(crate) struct Writer {
     stop: CancellationToken,
     /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
+    /// Each shard's stored fence, as far as this writer knows.
+    stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
     /// When the next transaction may begin.
     next_transaction_at: Instant,
     /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
@@ -83,6 +91,7 @@ impl Writer {
                 queue,
                 stop,
                 connection: None,
+                stored_fences: Default::default(),
                 next_transaction_at,
                 is_retry,
                 writes_since_checkpoint: 0,
@@ -104,6 +113,7 @@ impl Writer {
                     continue;
                 }
             }
+            wait_while_deferrable(&mut self.queue, &mut batch).await;
             self.fill_batch(&mut batch).await;
             // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
             // deadlock. Sorting cached keys avoids most moves of the writes.
@@ -125,8 +135,9 @@ impl Writer {
                 batch.push(write);
             }
         }
+        let urgent = batch.iter().filter(|write| !write.is_deferrable).count();
         self.next_transaction_at =
-            Instant::now() + if batch.len() < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
+            Instant::now() + if urgent < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
     async fn write(&mut self, batch: Vec<Write>) {
@@ -173,11 +184,61 @@ impl Writer {
     }
 
     async fn attempt(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
-        let before_commit = |fault| Failure { fault, commit_unknown: false };
-        let mut connection = match self.connection.take() {
+        let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.database.connect().await.map_err(before_commit)?,
+            None => self.database.connect().await.map_err(Failure::before_commit)?,
         };
+        let outcomes = match self.entries_for_one_statement(sub_batch) {
+            Some(entries) => {
+                self.run_statement(connection, &entries).await?;
+                vec![Ok(OperationOutput::Done(true)); sub_batch.len()]
+            }
+            None => self.run_transaction(connection, sub_batch).await?,
+        };
+        METRICS.writes.inc_by(sub_batch.len() as u64);
+        self.writes_since_checkpoint += sub_batch.len();
+        if self.writes_since_checkpoint >= checkpoint::WRITES_PER_CHECKPOINT {
+            self.writes_since_checkpoint = 0;
+            self.checkpoint_due.notify_one();
+        }
+        Ok(outcomes)
+    }
+
+    /// The batch's messages, if [`fenced_append`] can write the whole batch.
+    fn entries_for_one_statement<'a>(&self, sub_batch: &'a [Write]) -> Option<Vec<FencedEntry<'a>>> {
+        if self.is_retry || self.is_indexed.load(Ordering::Relaxed) || sub_batch.len() > fenced_append::ENTRIES_MAX {
+            return None;
+        }
+        let mut entries: Vec<FencedEntry<'a>> = Vec::with_capacity(sub_batch.len());
+        for Write { fence, account, operation, .. } in sub_batch {
+            let Operation::Change(changes) = operation else { return None };
+            match &changes[..] {
+                [Change::Log(entry)] if entry.archived && self.stored_fences.get(&fence.shard) == Some(fence) => {
+                    entries.push((*fence, account, entry));
+                }
+                // An empty write needs only its fence checked.
+                [] if entries.last().is_some_and(|(checked, ..)| checked == fence) => {}
+                _ => return None,
+            }
+        }
+        Some(entries)
+    }
+
+    async fn run_statement(&mut self, mut connection: Connection, entries: &[FencedEntry<'_>]) -> Result<(), Failure> {
+        let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries))
+            .await
+            .unwrap_or_else(|_| Err(Fault::timed_out("a commit")));
+        if matches!(outcome, Ok(()) | Err(Fault::Broken(_))) {
+            self.connection = Some(connection);
+        }
+        outcome.map_err(|fault| Failure { fault, commit_unknown: true })
+    }
+
+    async fn run_transaction(
+        &mut self,
+        mut connection: Connection,
+        sub_batch: &[Write],
+    ) -> Result<Vec<Outcome>, Failure> {
         let is_indexed = self.is_indexed.load(Ordering::Relaxed);
         let outcomes = timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, is_indexed))
             .await
@@ -191,7 +252,7 @@ impl Writer {
                 {
                     self.connection = Some(connection);
                 }
-                return Err(before_commit(fault));
+                return Err(Failure::before_commit(fault));
             }
         };
         timeout(OPERATION_TIMEOUT, connection.commit())
@@ -199,20 +260,35 @@ impl Writer {
             .unwrap_or_else(|_| Err(Fault::timed_out("a commit")))
             .map_err(|fault| Failure { fault, commit_unknown: true })?;
         self.connection = Some(connection);
-        METRICS.writes.inc_by(sub_batch.len() as u64);
-        self.writes_since_checkpoint += sub_batch.len();
-        if self.writes_since_checkpoint >= checkpoint::WRITES_PER_CHECKPOINT {
-            self.writes_since_checkpoint = 0;
-            self.checkpoint_due.notify_one();
+        for (write, outcome) in sub_batch.iter().zip(&outcomes) {
+            match outcome {
+                Err(StoreError::Fenced) => self.stored_fences.remove(&write.fence.shard),
+                _ => self.stored_fences.insert(write.fence.shard, write.fence),
+            };
         }
         Ok(outcomes)
     }
 }
 
 impl Failure {
+    fn before_commit(fault: Fault) -> Self {
+        Self { fault, commit_unknown: false }
+    }
+
     fn is_retryable(&self, sub_batch: &[Write]) -> bool {
         matches!(self.fault, Fault::Unavailable(_))
             && (!self.commit_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
+    }
+}
+
+/// Adds writes to a batch of deferrable ones, until one cannot wait or [`DEFERRAL_MAX`] has passed.
+async fn wait_while_deferrable(queue: &mut mpsc::Receiver<Write>, batch: &mut Vec<Write>) {
+    let deadline = Instant::now() + DEFERRAL_MAX;
+    while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
+        if matches!(timeout_at(deadline, queue.recv_many(batch, BATCH_MAX - DEFERRED_WRITES_MAX)).await, Ok(0) | Err(_))
+        {
+            return;
+        }
     }
 }
 
@@ -300,8 +376,6 @@ fn fail_writes(sub_batch: Vec<Write>, fault: Fault) {
 
 #[cfg(test)]
 mod tests {
-    use vesta_engine::Fence;
-
     use super::*;
 
     fn write(shard: u32) -> Write {
@@ -312,6 +386,18 @@ mod tests {
 
     fn shards(parts: &[Vec<Write>]) -> Vec<Vec<u32>> {
         parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn deferrable_write_waits_only_until_an_urgent_one_or_the_deadline() {
+        let ((sender, mut queue), started) = (mpsc::channel(1), Instant::now());
+        let mut batch = vec![write(1)];
+        batch[0].is_deferrable = true;
+        wait_while_deferrable(&mut queue, &mut batch).await;
+        assert_eq!(started.elapsed(), DEFERRAL_MAX, "measured on the paused clock");
+        assert!(sender.try_send(write(2)).is_ok());
+        wait_while_deferrable(&mut queue, &mut batch).await;
+        assert_eq!((started.elapsed(), batch.len()), (DEFERRAL_MAX, 2));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use sqlx::postgres::{PgArguments, Postgres};
 use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteArguments};
 
-use super::{Connection, Row, Value, bind};
+use super::{Connection, Database, Row, Value, bind, fetch_on_pooled_connection};
 use crate::fault::Fault;
 
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
@@ -33,23 +33,36 @@ pub(crate) struct BulkStatement {
 }
 
 impl BulkStatement {
+    /// The most rows that run as a single statement on both databases.
+    pub(crate) const ATOMIC_ROWS_MAX: usize = SQLITE_ROW_COUNTS[SQLITE_ROW_COUNTS.len() - 1];
+
     /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
     /// fails, the caller must roll back the whole transaction.
     pub(crate) fn new(columns: &[(&str, ColumnType)], statement: &str) -> Self {
-        let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
-        let with = |rows: String| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
         // With `OR FAIL`, SQLite need not be able to undo the statement, so it does not journal the original pages.
-        let or_fail = |statement: String| statement.replacen("INSERT INTO", "INSERT OR FAIL INTO", 1);
+        Self::per_dialect(columns, statement, &statement.replacen("INSERT INTO", "INSERT OR FAIL INTO", 1))
+    }
+
+    /// Builds a bulk statement from one text for each database. Up to [`BulkStatement::ATOMIC_ROWS_MAX`] rows, it needs no transaction.
+    pub(crate) fn per_dialect(columns: &[(&str, ColumnType)], postgres: &str, sqlite: &str) -> Self {
+        let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
+        let with = |rows: String, statement: &str| format!("WITH rows ({}) AS ({rows}) {statement}", names.join(", "));
         // `unnest` goes in the select list. In FROM, PostgreSQL would first materialize each array row by row and then read it back.
         let arrays: Vec<_> =
             (1..).zip(columns).map(|(index, (_, kind))| format!("unnest(${index}::{})", kind.array_type())).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
         Self {
             column_types: columns.iter().map(|(_, kind)| *kind).collect(),
-            postgres: with(format!("SELECT {}", arrays.join(", "))),
+            postgres: with(format!("SELECT {}", arrays.join(", ")), postgres),
             sqlite: SQLITE_ROW_COUNTS
-                .map(|size| or_fail(with(format!("VALUES {}", vec![row.as_str(); size].join(", "))))),
+                .map(|size| with(format!("VALUES {}", vec![row.as_str(); size].join(", ")), sqlite)),
         }
+    }
+
+    /// The text for PostgreSQL, and the texts for SQLite.
+    #[cfg(test)]
+    pub(crate) fn texts(&self) -> (&str, &[String]) {
+        (&self.postgres, &self.sqlite)
     }
 }
 
@@ -61,6 +74,30 @@ impl ColumnType {
             ColumnType::Text | ColumnType::OptionalText => "text[]",
             ColumnType::OptionalBytes => "bytea[]",
         }
+    }
+}
+
+impl Database {
+    /// Runs a bulk statement on a pooled connection, and returns its result rows.
+    pub(crate) async fn bulk_rows(
+        &self,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, Fault> {
+        let mut rows = Vec::new();
+        match self {
+            Database::Sqlite { pool, .. } => {
+                for chunk in bulk.in_chunks(values) {
+                    let found = fetch_on_pooled_connection(pool.acquire().await?, chunk.bind()?).await?;
+                    rows.extend(found.into_iter().map(Row::Sqlite));
+                }
+            }
+            Database::Postgres(server) => {
+                let found = fetch_on_pooled_connection(server.pool.acquire().await?, bulk.bind_arrays(values)?).await?;
+                rows.extend(found.into_iter().map(Row::Postgres));
+            }
+        }
+        Ok(rows)
     }
 }
 
@@ -128,7 +165,7 @@ impl<'v> Chunk<'v, '_> {
 impl BulkStatement {
     fn in_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
         let columns = self.column_types.len();
-        values.chunks(SQLITE_ROW_COUNTS[SQLITE_ROW_COUNTS.len() - 1] * columns).filter_map(move |values| {
+        values.chunks(Self::ATOMIC_ROWS_MAX * columns).filter_map(move |values| {
             let size = SQLITE_ROW_COUNTS.iter().position(|size| size * columns >= values.len())?;
             Some(Chunk {
                 sql: self.sqlite[size].as_str(),
@@ -139,6 +176,7 @@ impl BulkStatement {
     }
 
     fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, Fault> {
+        crate::metrics::METRICS.statements.inc();
         let mut arguments = PgArguments::default();
         // Reserve once to avoid repeated reallocation: a full batch is several hundred KiB.
         Arguments::reserve(&mut arguments, self.column_types.len(), values.iter().map(Value::size).sum());

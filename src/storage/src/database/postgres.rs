@@ -13,6 +13,8 @@ use crate::fault::{Fault, OpenError};
 
 static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
 const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
+/// A pooled connection that has been idle for longer is checked before use. The pool also checks each connection that is returned to it.
+const PING_AFTER_IDLE: Duration = Duration::from_millis(250);
 
 /// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a paused or partitioned
 /// router before the next leaders of its shards give up waiting for those locks.
@@ -46,6 +48,15 @@ impl Server {
         let pool = PgPoolOptions::new()
             .max_connections(options.pool_size.max(1))
             .acquire_timeout(options.connect_timeout)
+            .test_before_acquire(false)
+            .before_acquire(|connection, metadata| {
+                Box::pin(async move {
+                    if metadata.idle_for > PING_AFTER_IDLE {
+                        sqlx::Connection::ping(connection).await?;
+                    }
+                    Ok(true)
+                })
+            })
             .after_connect(|connection, _| {
                 Box::pin(async {
                     configure(connection).await?;

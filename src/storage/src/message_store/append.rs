@@ -16,25 +16,31 @@ static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
 /// record for it.
 static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
-/// Builds the insert statement. A nonexistent account has no message store and thus no owner number, so the database rejects its rows.
+/// The input columns of an insert. [`entry_values`] gives their values.
+pub(super) const ENTRY_COLUMNS: [(&str, ColumnType); 9] = [
+    ("account", ColumnType::Text),
+    ("id", ColumnType::Integer),
+    ("peer_hash", ColumnType::Integer),
+    ("peer", ColumnType::Text),
+    ("ingress", ColumnType::OptionalBytes),
+    ("origin", ColumnType::OptionalBytes),
+    ("archived", ColumnType::Boolean),
+    ("waiting", ColumnType::Boolean),
+    ("stanza", ColumnType::OptionalBytes),
+];
+
 fn insert_statement(on_conflict: &str) -> BulkStatement {
-    let columns = [
-        ("account", ColumnType::Text),
-        ("id", ColumnType::Integer),
-        ("peer_hash", ColumnType::Integer),
-        ("peer", ColumnType::Text),
-        ("ingress", ColumnType::OptionalBytes),
-        ("origin", ColumnType::OptionalBytes),
-        ("archived", ColumnType::Boolean),
-        ("waiting", ColumnType::Boolean),
-        ("stanza", ColumnType::OptionalBytes),
-    ];
-    let statement = "INSERT INTO log_entries \
-                     (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
-                     SELECT (SELECT number FROM logs WHERE logs.account = rows.account), \
-                     id, peer_hash, peer, ingress, origin, archived, waiting, stanza \
-                     FROM rows WHERE account IS NOT NULL";
-    BulkStatement::new(&columns, &format!("{statement} {on_conflict}"))
+    BulkStatement::new(&ENTRY_COLUMNS, &format!("{} {on_conflict}", insert_sql("TRUE")))
+}
+
+/// Builds the text of an insert. A row gets no owner number if its account does not exist or `condition` is false. The database then
+/// rejects the statement.
+pub(super) fn insert_sql(condition: &str) -> String {
+    format!(
+        "INSERT INTO log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
+         SELECT (SELECT number FROM logs WHERE logs.account = rows.account AND {condition}), \
+         id, peer_hash, peer, ingress, origin, archived, waiting, stanza FROM rows WHERE account IS NOT NULL"
+    )
 }
 
 /// Unwritten entries of many accounts, batched into few statements.
@@ -89,23 +95,37 @@ async fn write(
     if entries.is_empty() {
         return Ok(());
     }
-    let dedup_keys: Vec<_> =
-        entries.iter().map(|(_, entry)| [entry.ingress, entry.origin].map(dedup_key_bytes)).collect();
-    let mut values = Vec::with_capacity(entries.len() * 9);
-    for ((account, entry), [ingress, origin]) in entries.iter().zip(&dedup_keys) {
-        values.extend([
-            Value::Jid(account),
-            Value::number(entry.id.0),
-            Value::Integer(peer::hash(&entry.peer)),
-            Value::Jid(&entry.peer),
-            Value::OptionalBytes(ingress.as_ref().map(|key| &key[..])),
-            Value::OptionalBytes(origin.as_ref().map(|key| &key[..])),
-            Value::Boolean(entry.archived),
-            Value::Boolean(entry.waiting),
-            Value::Bytes(&entry.stanza),
-        ]);
+    let dedup_keys: Vec<_> = entries.iter().map(|(_, entry)| encode_dedup_keys(entry)).collect();
+    let mut values = Vec::with_capacity(entries.len() * ENTRY_COLUMNS.len());
+    for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
+        values.extend(entry_values(account, entry, keys));
     }
     connection.execute_bulk(statement, &values).await
+}
+
+/// The columns `ingress` and `origin`.
+type EncodedDedupKeys = [Option<[u8; 16]>; 2];
+
+pub(super) fn encode_dedup_keys(entry: &MessageEntry) -> EncodedDedupKeys {
+    [entry.ingress, entry.origin].map(|key| key.map(|DedupHash(key)| key.to_be_bytes()))
+}
+
+pub(super) fn entry_values<'a>(
+    account: &'a BareJid,
+    entry: &'a MessageEntry,
+    [ingress, origin]: &'a EncodedDedupKeys,
+) -> [Value<'a>; ENTRY_COLUMNS.len()] {
+    [
+        Value::Jid(account),
+        Value::number(entry.id.0),
+        Value::Integer(peer::hash(&entry.peer)),
+        Value::Jid(&entry.peer),
+        Value::OptionalBytes(ingress.as_ref().map(|key| &key[..])),
+        Value::OptionalBytes(origin.as_ref().map(|key| &key[..])),
+        Value::Boolean(entry.archived),
+        Value::Boolean(entry.waiting),
+        Value::Bytes(&entry.stanza),
+    ]
 }
 
 /// Replaces an entry's stanza.
@@ -164,7 +184,7 @@ pub(crate) async fn load_state(
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2) e ON TRUE \
+               WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2 + 0) e ON TRUE \
                WHERE l.account = $1";
     // Always read the newest entry, because its id may be greater than `last_id`.
     let values = [Value::Text(account.as_str()), Value::Integer(recent.max(1).into())];
@@ -196,10 +216,6 @@ fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, Fault> {
         return Ok(None);
     }
     Ok(Some((StoredId(row.number("id")?), read_dedup_key(row, "ingress")?, read_dedup_key(row, "origin")?)))
-}
-
-fn dedup_key_bytes(key: Option<DedupHash>) -> Option<[u8; 16]> {
-    key.map(|DedupHash(key)| key.to_be_bytes())
 }
 
 fn read_dedup_key(row: &Row, column: &'static str) -> Result<Option<DedupHash>, Fault> {

@@ -2,6 +2,7 @@
 //! deletes expired entries.
 
 pub(crate) mod append;
+pub(crate) mod fenced_append;
 pub(crate) mod offline;
 pub(crate) mod page;
 pub(crate) mod peer;

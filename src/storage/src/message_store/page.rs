@@ -93,8 +93,8 @@ impl QueryShape {
                     (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
                 sql = per_id_statements.collect::<Vec<_>>().join(" UNION ALL ");
             }
-            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4",
-            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4",
+            (None, Selection::FirstPage) => sql += " ORDER BY id LIMIT $4 + 0",
+            (None, Selection::LastPage) => sql += " ORDER BY id DESC LIMIT $4 + 0",
             (None, Selection::Count) => {}
         }
         sql

@@ -1,10 +1,13 @@
-//! Tests that every message store query uses its intended index, so that a page costs the same at any position. The tests ask the
-//! databases' own planners.
+//! Tests that every message store query and batched read uses its intended index, so that its cost does not grow with the table. The
+//! tests ask the databases' own planners.
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnection, raw_sql};
 
 use super::offline;
 use super::page::{PlannedIndex, planned_statements};
+use crate::account_reads::{KEYS, LAST_ITEM, ROSTER, VALUE};
+use crate::database::BulkStatement;
+use crate::verifiers::VERIFIER;
 use crate::{PostgresOptions, SqlStore};
 
 /// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
@@ -28,6 +31,10 @@ fn statements_with_indexes() -> impl Iterator<Item = (PlannedIndex, &'static str
     planned_statements().chain(offline::statements().map(|sql| (PlannedIndex::OfflineBulkLookup, sql)))
 }
 
+fn batched_reads() -> [&'static BulkStatement; 5] {
+    [&ROSTER, &KEYS, &VALUE, &LAST_ITEM, &VERIFIER]
+}
+
 #[tokio::test]
 async fn queries_use_their_index_on_sqlite() {
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -40,6 +47,15 @@ async fn queries_use_their_index_on_sqlite() {
         let rows = sqlx::query(explain).fetch_all(&mut connection).await.expect("a plan");
         let plan: Vec<_> = rows.iter().map(|row| row.get::<String, _>("detail")).collect();
         assert_uses_index(&plan.join("\n"), index, sql);
+    }
+    for sql in batched_reads().into_iter().flat_map(|it| it.texts().1) {
+        let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {sql}"));
+        for row in sqlx::query(explain).fetch_all(&mut connection).await.expect("a plan") {
+            let step: String = row.get("detail");
+            let reads_table =
+                step.starts_with("SEARCH") || (step.starts_with("SCAN") && !step.to_uppercase().contains("ROW"));
+            assert!((!reads_table || step.contains("account=?")) && !step.contains("TEMP B-TREE"), "{sql}\n{step}");
+        }
     }
 }
 
@@ -60,6 +76,10 @@ async fn queries_use_their_index_on_postgres() {
                 INSERT INTO logs (account) SELECT account FROM accounts; \
                 INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza) \
                 SELECT CASE WHEN n % 2 = 0 THEN 1 ELSE n % 500 END, n, n % 7, 'p', TRUE, FALSE, '' FROM generate_series(1, 10000) n; \
+                INSERT INTO credentials SELECT account, 'SHA-1', '', 1, '', '' FROM accounts; \
+                INSERT INTO account_data SELECT account, 'k' || n, '' FROM accounts, generate_series(1, 3) n; \
+                INSERT INTO collection_items SELECT account, key, 'current', 1, '' FROM account_data; \
+                INSERT INTO roster_items SELECT account, key, NULL, '[]', 'both', FALSE, NULL, FALSE, TRUE FROM account_data; \
                 ANALYZE";
     let session: String = crate::database::postgres::PLANNER_SETTINGS
         .iter()
@@ -75,6 +95,17 @@ async fn queries_use_their_index_on_postgres() {
         let plan: Vec<_> = rows.iter().map(|row| row.get::<String, _>(0)).collect();
         assert_uses_index(&plan.join("\n"), index, sql);
         run(&mut connection, "DEALLOCATE question".to_owned()).await;
+    }
+    for sql in batched_reads().map(|it| it.texts().0) {
+        let explain = format!("PREPARE batch AS {sql}; EXPLAIN EXECUTE batch (NULL, NULL, NULL); DEALLOCATE batch");
+        let plan: Vec<String> = run(&mut connection, explain).await.iter().map(|row| row.get(0)).collect();
+        for (step, next) in plan.iter().zip(plan[1..].iter().map(String::as_str).chain([""])) {
+            let is_by_account = next.contains("Index Cond") && next.contains("account = ");
+            assert!(
+                (!step.contains(" using ") || is_by_account) && !step.contains("Seq Scan") && !step.contains("Sort"),
+                "{sql}\n{plan:#?}"
+            );
+        }
     }
     run(&mut connection, format!("DROP SCHEMA {schema} CASCADE")).await;
 }

@@ -1,6 +1,8 @@
 //! Contract tests for ordered collections, and for queries over the keys of values.
 
+use futures_util::future::join_all;
 use vesta_engine::Store;
+use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{ALL_POSITIONS, Change};
 
 use crate::support::{LEADER, TestDatabase, account};
@@ -60,5 +62,39 @@ pub async fn values_are_found_by_prefix_and_counted_by_host(database: &TestDatab
         assert_eq!(store.data_keys(&owner).await.map(|keys| keys.len()), Ok(5));
     }
     assert_eq!(store.data_count("m.example", "m:Z").await, Ok(2));
+    store.close().await;
+}
+
+pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
+    let (store, mut owners) = (database.open().await, Vec::new());
+    for number in 0..45 {
+        let owner = account(&store, &format!("u{number}@m.example")).await;
+        let put = |key: &str, position| Change::ItemPut {
+            collection: "n".into(),
+            key: key.into(),
+            position,
+            value: owner.to_string().into(),
+        };
+        let value = Change::DataPut { key: format!("k{number}"), value: owner.to_string().into() };
+        let contact = Change::RosterPut { version: number, item: RosterItem::new(owner.clone()) };
+        assert_eq!(store.write(LEADER, &owner, vec![put("new", 2), put("old", 1), value, contact]).await, Ok(()));
+        owners.push((number, owner));
+    }
+    join_all(owners.iter().map(async |(number, owner)| {
+        let key = format!("k{number}");
+        let (value, invalid) = tokio::join!(store.data(owner, &key), store.data(owner, "\0"));
+        assert_eq!((value, invalid), (Ok(Some(owner.to_string().into())), Ok(None)));
+        assert_eq!(store.data_keys(owner).await, Ok(vec![key]));
+        let roster = store.roster(owner).await.expect("the store works");
+        assert_eq!((roster.version, roster.items), (*number, vec![RosterItem::new(owner.clone())]));
+        let last = store.items(owner, "n", ALL_POSITIONS, 1).await.expect("the store works");
+        assert_eq!(
+            Vec::from_iter(last.iter().map(|(entry, value)| (&*entry.key, &value[..]))),
+            [("new", owner.as_str().as_bytes())]
+        );
+        assert_eq!(store.items(owner, "n", 3..=*ALL_POSITIONS.end(), 1).await, Ok(Vec::new()));
+        assert_eq!(store.items(owner, "other", ALL_POSITIONS, 1).await, Ok(Vec::new()));
+    }))
+    .await;
     store.close().await;
 }

@@ -403,3 +403,27 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database
     assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;
 }
+
+/// The old leader appends without a pause, so the new leader's read races with its statements.
+pub async fn single_messages_are_fenced_by_a_leader_on_another_connection(database: &TestDatabase) {
+    let (old, new) = (database.open().await, database.open().await);
+    let (romeo, mut last) = (account(&old, "romeo@montague.example").await, 0);
+    for term in 1..=20 {
+        let mut append_one = async || {
+            old.write(leader_fence(1, term), &romeo, vec![Change::Log(entry(last + 1, JULIET))])
+                .await
+                .map(|()| last += 1)
+        };
+        assert_eq!(append_one().await, Ok(()));
+        let append_several = async {
+            for _ in 0..10 {
+                assert!(matches!(append_one().await, Ok(()) | Err(StoreError::Fenced)));
+            }
+        };
+        let ((), state) = tokio::join!(append_several, new.log_state(leader_fence(1, term + 1), &romeo, 1));
+        assert_eq!(append_one().await, Err(StoreError::Fenced));
+        assert_eq!(state.map(|it| it.last), Ok(id(last)), "no message is stored after the new leader's read");
+    }
+    old.close().await;
+    new.close().await;
+}

@@ -1,0 +1,112 @@
+//! The [batched](crate::batched) reads that fill an account's caches. A login causes them for each contact that is not cached.
+
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+use vesta_engine::StoreError;
+use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_engine::store::{ItemEntry, StoredRoster};
+use vesta_telemetry::QueueLevel;
+use vesta_xmpp::{BareJid, Jid};
+
+use crate::batched::{BatchedRead, statement};
+use crate::database::{BulkStatement, Row};
+use crate::fault::Fault;
+use crate::operation::subscription_name;
+
+/// One statement, so that the version and the items come from one snapshot.
+pub(crate) static ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
+    statement(
+        "COALESCE(a.roster_version, 0) AS roster_version, i.contact, i.name, i.item_groups, i.subscription, \
+         i.pending_out, i.pending_in, i.approved, i.listed",
+        "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
+    )
+});
+pub(crate) static KEYS: LazyLock<BulkStatement> =
+    LazyLock::new(|| statement("d.key", "LEFT JOIN account_data d ON d.account = rows.account"));
+pub(crate) static VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
+    statement(
+        "(SELECT value FROM account_data d WHERE d.account = rows.account AND d.key = rows.argument) AS value",
+        "",
+    )
+});
+pub(crate) static LAST_ITEM: LazyLock<BulkStatement> = LazyLock::new(|| {
+    let of_last_item = |column| {
+        format!(
+            "(SELECT {column} FROM collection_items i WHERE i.account = rows.account AND i.collection = rows.argument \
+             ORDER BY place DESC LIMIT 1) AS {column}"
+        )
+    };
+    statement(&["key", "place", "value"].map(of_last_item).join(", "), "")
+});
+
+/// One queue for each kind of read.
+pub(crate) struct AccountReads {
+    rosters: BatchedRead,
+    keys: BatchedRead,
+    values: BatchedRead,
+    last_items: BatchedRead,
+}
+
+impl AccountReads {
+    pub(crate) fn new(start: impl Fn(&'static LazyLock<BulkStatement>) -> BatchedRead) -> Self {
+        Self { rosters: start(&ROSTER), keys: start(&KEYS), values: start(&VALUE), last_items: start(&LAST_ITEM) }
+    }
+
+    pub(crate) fn level(&self) -> QueueLevel {
+        [&self.rosters, &self.keys, &self.values, &self.last_items].into_iter().map(BatchedRead::level).collect()
+    }
+
+    pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
+        let rows = self.rosters.rows(account, "").await?;
+        let version = rows.first().map_or(Ok(0), |row| row.number("roster_version"))?;
+        let items = rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, Fault>>()?;
+        Ok(StoredRoster { version, items })
+    }
+
+    pub(crate) async fn keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
+        let rows = self.keys.rows(account, "").await?;
+        Ok(rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose()).collect::<Result<_, Fault>>()?)
+    }
+
+    pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
+        let Some(row) = self.values.rows(account, key).await?.pop() else { return Ok(None) };
+        Ok(row.get::<Option<Vec<u8>>>("value")?.map(Bytes::from))
+    }
+
+    /// The item with the highest position in a collection.
+    pub(crate) async fn last_item(
+        &self,
+        account: &BareJid,
+        collection: &str,
+    ) -> Result<Option<(ItemEntry, Bytes)>, StoreError> {
+        let Some(row) = self.last_items.rows(account, collection).await?.pop() else { return Ok(None) };
+        let Some(key) = row.get::<Option<String>>("key")? else { return Ok(None) };
+        let value: Vec<u8> = row.get("value")?;
+        Ok(Some((ItemEntry { key, position: row.number("place")?, bytes: value.len() as u64 }, value.into())))
+    }
+}
+
+/// Reads a roster item. Returns `None` for the single row without a contact that an empty roster yields.
+fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
+    let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
+    let groups: String = row.get("item_groups")?;
+    Ok(Some(RosterItem {
+        contact: Jid::parse(&contact).map_err(|error| Fault::Broken(format!("contact {contact}: {error}")))?,
+        name: row.get("name")?,
+        groups: serde_json::from_str(&groups)
+            .map_err(|error| Fault::Broken(format!("groups of a contact: {error}")))?,
+        subscription: read_subscription(&row.get::<String>("subscription")?)?,
+        pending_out: row.get("pending_out")?,
+        pending_in: row.get::<Option<Vec<u8>>>("pending_in")?.map(Bytes::from),
+        approved: row.get("approved")?,
+        listed: row.get("listed")?,
+    }))
+}
+
+fn read_subscription(name: &str) -> Result<Subscription, Fault> {
+    let all = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
+    all.into_iter()
+        .find(|subscription| subscription_name(*subscription) == name)
+        .ok_or_else(|| Fault::Broken(format!("a contact has the subscription {name}")))
+}

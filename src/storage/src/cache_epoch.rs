@@ -1,0 +1,22 @@
+//! The cache epoch: a counter that rises when accounts' data has changed without their leaders' knowledge, as in an import. Routers poll
+//! it, and drop their caches of offline accounts when it changes.
+
+use vesta_engine::StoreError;
+
+use crate::SqlStore;
+
+pub(crate) const RAISE: &str = "INSERT INTO deployment_counters (name, value) VALUES ('cache_epoch', 1) \
+                                ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1";
+
+impl SqlStore {
+    /// The current cache epoch.
+    pub async fn cache_epoch(&self) -> Result<u64, StoreError> {
+        let rows = self.query("SELECT value FROM deployment_counters WHERE name = 'cache_epoch'", &[]).await?;
+        rows.first().map_or(Ok(0), |row| row.number("value"))
+    }
+
+    /// Makes all routers drop their caches of offline accounts.
+    pub async fn raise_cache_epoch(&self) -> Result<(), StoreError> {
+        self.reader.rows(RAISE, &[]).await.map(drop)
+    }
+}
