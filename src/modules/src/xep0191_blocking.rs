@@ -119,6 +119,10 @@ impl Filter for Blocking {
 }
 
 impl Rules for BlockList {
+    fn bytes(&self) -> usize {
+        self.0.iter().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
+    }
+
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         let error = match (direction, stanza.kind) {
             (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| self.contains(&inviter)) => None,

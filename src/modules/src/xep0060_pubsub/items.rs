@@ -56,7 +56,7 @@ impl Item {
 }
 
 /// The positions of the items that have not expired.
-fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
+pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
     let lifetime = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
     now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
 }

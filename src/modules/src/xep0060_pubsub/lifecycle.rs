@@ -72,6 +72,7 @@ impl Transaction<'_> {
             created: context.now(),
             members: BTreeMap::new(),
             index: Some(Vec::new()),
+            last_item: None,
         };
         self.state.nodes.insert(name.to_owned(), node);
         self.nodes_changed = true;

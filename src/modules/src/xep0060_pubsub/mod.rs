@@ -11,6 +11,7 @@
 //! | `transaction` | loads nodes, dispatches a request, and commits |
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
 //! | `notifications`, `discovery` | event notifications and their recipients; disco for nodes |
+//! | `last_items` | sends and caches the nodes' newest items |
 //! | `service` | the service's domain |
 //! | `commands`, `configuration` | the administrators' commands; their typed fields |
 //! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
@@ -23,6 +24,7 @@ mod configuration;
 mod discovery;
 mod errors;
 mod items;
+mod last_items;
 mod lifecycle;
 mod management;
 mod node;

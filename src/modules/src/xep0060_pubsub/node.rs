@@ -50,6 +50,16 @@ pub(super) struct Node {
     pub(super) members: BTreeMap<BareJid, Member>,
     /// The stored items, oldest first. `None` until they are needed.
     pub(super) index: Option<Vec<ItemEntry>>,
+    /// The cached notification of the newest item. `Some(None)` means that the node has no item.
+    pub(super) last_item: Option<Option<LastItem>>,
+}
+
+/// A node's newest item, ready to be sent.
+#[derive(Clone, Debug)]
+pub(super) struct LastItem {
+    pub(super) published: Timestamp,
+    /// The children of the notification.
+    pub(super) content: bytes::Bytes,
 }
 
 /// A bare JID's affiliation with one node, and its subscriptions to that node.
@@ -122,6 +132,18 @@ impl Member {
 }
 
 impl Node {
+    pub(super) fn last_item_bytes(&self) -> usize {
+        self.last_item.iter().flatten().map(|item| item.content.len()).sum()
+    }
+
+    /// The approximate memory use.
+    pub(super) fn memory_bytes(&self) -> usize {
+        const NODE_BYTES: usize = 1024;
+        const MEMBER_BYTES: usize = 384;
+        let index: usize = self.index.iter().flatten().map(|entry| size_of::<ItemEntry>() + entry.key.len()).sum();
+        NODE_BYTES + self.options.bytes() + self.members.len() * MEMBER_BYTES + index + self.last_item_bytes()
+    }
+
     pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {
         self.members.get(jid.bare_str()).is_some_and(|member| member.subscriptions.iter().any(|it| it.is_active(now)))
     }
@@ -156,7 +178,7 @@ impl Node {
             );
             Some((
                 element.attribute("name")?.to_owned(),
-                Self { options, creator, created, members: BTreeMap::new(), index: None },
+                Self { options, creator, created, members: BTreeMap::new(), index: None, last_item: None },
             ))
         };
         node().ok_or_else(|| StoreError::Broken("a stored pubsub node is invalid".into()))

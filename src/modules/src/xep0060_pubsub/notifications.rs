@@ -4,8 +4,6 @@ use bytes::Bytes;
 use vesta_engine::DeliveryClass;
 use vesta_engine::hooks::Context;
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::payload::date_time::DateTime;
-use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
 use super::access::{Access, AccessModel};
@@ -18,7 +16,7 @@ pub(crate) struct Notification {
     pub(crate) node: String,
     pub(crate) message: Envelope,
     /// Explicit recipients.
-    to: Vec<Jid>,
+    pub(super) to: Vec<Jid>,
     /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include the owner.
     pub(crate) contacts: Vec<Jid>,
 }
@@ -46,9 +44,6 @@ impl Notification {
         self.to.len()
     }
 }
-
-/// The byte budget for the last published items that one account sends to a resource that becomes available.
-const LAST_ITEMS_BYTES_MAX: usize = 256 << 10;
 
 fn message_type(node: &Node) -> MessageType {
     // A headline reaches only online recipients.
@@ -143,43 +138,5 @@ impl Transaction<'_> {
             .filter(|(_, access)| *access == Access::Granted)
             .map(|(jid, _)| jid)
             .collect())
-    }
-
-    /// §6.1.7: sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
-    pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
-        let node = self.node(name)?;
-        let is_muted = node.subscription(to, context.now()).is_some_and(|it| !it.delivery_enabled);
-        if node.options.get("send_last_published_item") == "never"
-            || !node.options.is_enabled("deliver_notifications")
-            || is_muted
-        {
-            return Ok(());
-        }
-        let Some(item) = self.newest_items(context, name, 1).await?.pop() else { return Ok(()) };
-        let delay = Delay { from: None, stamp: DateTime::from_unix_ms(item.published.0), reason: None }.to_element();
-        let items = Element::new(ns::PUBSUB_EVENT, "items")
-            .with("node", name)
-            .with_child(item.into_element(ns::PUBSUB_EVENT, node));
-        let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(items);
-        // Flagged as bulk, because a login triggers one such message for each contact and node.
-        self.notify(name, MessageType::Headline, &[event, delay], vec![to.clone()]).message.flags.set(Flags::BULK);
-        Ok(())
-    }
-
-    /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
-    pub(crate) async fn send_last_item_on_presence(
-        &mut self,
-        context: &mut Context<'_>,
-        name: &str,
-        to: &Jid,
-    ) -> Result<(), Refusal> {
-        let sends_on_presence =
-            self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
-        let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
-        if sends_on_presence && bytes < LAST_ITEMS_BYTES_MAX && self.access(context, name, to).await? == Access::Granted
-        {
-            self.send_last_item(context, name, to).await?;
-        }
-        Ok(())
     }
 }

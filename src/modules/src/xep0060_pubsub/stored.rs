@@ -79,7 +79,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
             changes.push(Change::DataPut { key: creator_key(&whole.creator), value: Default::default() });
         }
         list.push(
-            Node { options, creator: whole.creator, created: whole.created, members, index: None }
+            Node { options, creator: whole.creator, created: whole.created, members, index: None, last_item: None }
                 .to_element(&whole.name),
         );
         let mut next = 0;

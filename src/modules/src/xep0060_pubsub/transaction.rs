@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
+use vesta_engine::roster::Contacts;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::stanza_error::Condition;
@@ -218,13 +219,21 @@ impl<'p> Transaction<'p> {
     }
 
     fn cache(mut self, context: &mut Context<'_>) {
-        if self.state.is_stored {
-            for node in self.state.nodes.values_mut().filter(|_| self.profile.is_personal) {
-                node.index.take_if(|index| index.len() > CACHED_ENTRIES_MAX);
-            }
-            context.account.keep_cached();
-            context.account.cache(self.state);
+        if !self.state.is_stored {
+            return;
         }
+        self.invalidate_last_items();
+        if !self.profile.is_personal {
+            // A service's node may have more subscribers than a shard's share of the cache can hold.
+            context.account.keep_cached();
+            return context.account.cache(self.state);
+        }
+        let mut bytes = 0;
+        for (name, node) in &mut self.state.nodes {
+            node.index.take_if(|index| index.len() > CACHED_ENTRIES_MAX);
+            bytes += name.len() + node.memory_bytes();
+        }
+        context.account.cache_sized(self.state, bytes);
     }
 
     pub(super) fn node(&self, name: &str) -> Result<&Node, Refusal> {
@@ -267,12 +276,22 @@ impl<'p> Transaction<'p> {
         jids: &[Jid],
     ) -> Result<Vec<Access>, StoreError> {
         let (model, now) = (node.options.access_model(), context.now());
+        let is_contact = |roster: &Contacts<'_>, jid: &Jid| match model {
+            AccessModel::Roster => roster.is_in_any_group(jid, node.options.groups()),
+            _ => roster.sees_presence(jid),
+        };
         let mut rosters = Vec::new();
         if matches!(model, AccessModel::Presence | AccessModel::Roster)
             && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
         {
             if self.profile.is_personal {
-                rosters.push(context.contacts().await?);
+                let personal = context.personal_contacts().await?;
+                let needs_groups = !jids.iter().all(|jid| is_contact(&personal, jid));
+                rosters.push(if needs_groups {
+                    context.contacts().await?
+                } else {
+                    context.personal_contacts().await?
+                });
             } else {
                 for owner in node.owners().take(CONSULTED_OWNERS_MAX) {
                     rosters.push(context.contacts_of(owner).await?);
@@ -280,8 +299,7 @@ impl<'p> Transaction<'p> {
             }
         }
         let qualifies = |jid: &Jid| match model {
-            AccessModel::Presence => rosters.iter().any(|roster| roster.sees_presence(jid)),
-            AccessModel::Roster => rosters.iter().any(|roster| roster.is_in_any_group(jid, node.options.groups())),
+            AccessModel::Presence | AccessModel::Roster => rosters.iter().any(|roster| is_contact(roster, jid)),
             AccessModel::Authorize => node.is_subscribed(jid, now),
             AccessModel::Open | AccessModel::Whitelist => false,
         };

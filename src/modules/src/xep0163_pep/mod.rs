@@ -173,6 +173,9 @@ impl Pep {
     async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
         for mut notification in notifications {
             notification.send(context);
+            if notification.contacts.is_empty() {
+                continue;
+            }
             let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
             if let Some(at) = notification.contacts.iter().position(|contact| contact.as_str() == account.as_str()) {
                 notification.contacts.swap_remove(at);
@@ -321,7 +324,7 @@ impl InterestListener for Pep {
         let outcome = async {
             let ((contacts, group_members), body) =
                 (context.contacts().await?.subscriptions(), interest_payload(nodes.iter().copied()));
-            context.signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
+            context.signal_many(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             // Only online group members are signalled. Otherwise each login would cost a database read per member.
             context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
             self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await

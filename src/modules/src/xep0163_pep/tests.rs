@@ -378,3 +378,43 @@ fn bookmark_conversion_preserves_format_specific_fields() {
         "Vault minimize='1' <print_status>all <pin <mute",
     );
 }
+
+/// Logs Romeo in with another resource, and returns the last items that he gets.
+fn last_nicks(world: &World, resource: &str) -> String {
+    advertise(&world.connect(&format!("romeo@example.com/{resource}")), NICK, NICK).concat()
+}
+
+#[test]
+fn offline_contact_is_read_only_for_the_first_login() {
+    let world = world("");
+    let [juliet, _romeo] = mutual_contacts(&world);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    juliet.disconnects();
+    assert!(last_nicks(&world, "first").contains("Jules"));
+    world.store().take_calls();
+    assert!(last_nicks(&world, "second").contains("Jules"));
+    assert_eq!(world.store().take_calls(), [""; 0]);
+}
+
+#[test]
+fn cached_last_item_follows_publications_options_retractions_and_expiry() {
+    let world = world("");
+    let [juliet, _romeo] = mutual_contacts(&world);
+    let change = |request: &str| {
+        world.forget_received();
+        assert_iq_response(&juliet, "set", "", request, OK);
+    };
+    for name in ["Jules", "Julia"] {
+        change(&nick_publication(name, "item_expire=60"));
+        assert!(last_nicks(&world, name).contains(&format!(">{name}<")));
+    }
+    let options = form("pubsub#", "deliver_payloads=0");
+    change(&format!("<pubsub xmlns='{}'><configure node='{NICK}'>{options}</configure></pubsub>", ns::PUBSUB_OWNER));
+    assert!(last_nicks(&world, "a").contains("<item id='current'/>"));
+    change(&pubsub(&format!("<retract node='{NICK}'><item id='current'/></retract>")));
+    assert_eq!(last_nicks(&world, "b"), "");
+    change(&nick_publication("J", ""));
+    assert_ne!(last_nicks(&world, "c"), "");
+    world.advance(60_000);
+    assert_eq!(last_nicks(&world, "d"), "");
+}

@@ -97,7 +97,7 @@ async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     if context.account.cached::<CachedPreferences>().is_some() {
         return Ok(());
     }
-    let stored = context.store().data(&context.account.jid, KEY).await?;
+    let stored = context.data(KEY).await?;
     let read = |bytes: &[u8]| Preferences::parse(&Element::parse(bytes).ok()?).ok();
     let preferences = match stored.as_deref().map(read) {
         Some(None) => {

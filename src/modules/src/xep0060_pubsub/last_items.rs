@@ -1,0 +1,104 @@
+//! Sends a node's newest item to a new subscriber, or to a resource that has become available (§6.1.7).
+//!
+//! Every login asks each contact for several of these, so a node caches the finished notification until its items or options change.
+
+use bytes::Bytes;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::date_time::DateTime;
+use vesta_xmpp::payload::delay::Delay;
+use vesta_xmpp::{Element, Flags, Jid, MessageType, ns};
+
+use super::access::Access;
+use super::items::{Item, unexpired_positions};
+use super::node::{LastItem, Node};
+use super::notifications::Notification;
+use super::transaction::Transaction;
+use crate::refusal::Refusal;
+
+/// The byte budget for the last published items that one account sends to a resource that becomes available.
+const SENT_BYTES_MAX: usize = 256 << 10;
+/// The most bytes of last items that one account caches. One item may take half. Other items are read each time.
+const CACHED_BYTES_MAX: usize = 32 << 10;
+
+impl Transaction<'_> {
+    /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
+    pub(crate) async fn send_last_item_on_presence(
+        &mut self,
+        context: &mut Context<'_>,
+        name: &str,
+        to: &Jid,
+    ) -> Result<(), Refusal> {
+        let sends_on_presence =
+            self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
+        let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
+        if sends_on_presence && bytes < SENT_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
+            self.send_last_item(context, name, to).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends the newest item with its time of publication, unless the node's or the subscription's options disable that.
+    pub(super) async fn send_last_item(&mut self, context: &Context<'_>, name: &str, to: &Jid) -> Result<(), Refusal> {
+        let (node, now) = (self.node(name)?, context.now());
+        let is_muted = node.subscription(to, now).is_some_and(|it| !it.delivery_enabled);
+        if node.options.get("send_last_published_item") == "never"
+            || !node.options.is_enabled("deliver_notifications")
+            || is_muted
+        {
+            return Ok(());
+        }
+        let unexpired = unexpired_positions(node, now);
+        let item = self.last_item(context, name).await?;
+        if let Some(item) = item.filter(|item| unexpired.contains(&(item.published.0 * 1_000))) {
+            let mut message = Notification::message(self.address.clone(), MessageType::Headline, item.content);
+            // Flagged as bulk, because a login triggers one such message for each contact and node.
+            message.flags.set(Flags::BULK);
+            self.notifications.push(Notification {
+                node: name.to_owned(),
+                message,
+                to: vec![to.clone()],
+                contacts: Vec::new(),
+            });
+        }
+        Ok(())
+    }
+
+    /// The node's newest committed item, which may have expired since it was cached.
+    async fn last_item(&mut self, context: &Context<'_>, name: &str) -> Result<Option<LastItem>, Refusal> {
+        let (node, module) = (self.node(name)?, if self.profile.is_personal { "pep" } else { "pubsub" });
+        if let Some(cached) = &node.last_item {
+            context.count(module, "last_item_hit", 1);
+            return Ok(cached.clone());
+        }
+        context.count(module, "last_item_miss", 1);
+        let item = self.newest_items(context, name, 1).await?.pop().map(|item| serialize(item, name, node));
+        let bytes = item.as_ref().map_or(0, |item| item.content.len());
+        let cached_bytes: usize = self.state.nodes.values().map(Node::last_item_bytes).sum();
+        if bytes <= CACHED_BYTES_MAX / 2 && cached_bytes + bytes <= CACHED_BYTES_MAX {
+            self.node_mut(name)?.last_item = Some(item.clone());
+        }
+        Ok(item)
+    }
+
+    /// Drops the cached last items that this transaction makes out of date.
+    pub(super) fn invalidate_last_items(&mut self) {
+        for (name, node) in &mut self.state.nodes {
+            if self.nodes_changed || self.changed_item_nodes.contains(name) {
+                node.last_item = None;
+            }
+        }
+    }
+}
+
+fn serialize(item: Item, name: &str, node: &Node) -> LastItem {
+    let (published, mut content) = (item.published, Vec::new());
+    let items = Element::new(ns::PUBSUB_EVENT, "items")
+        .with("node", name)
+        .with_child(item.into_element(ns::PUBSUB_EVENT, node));
+    Element::new(ns::PUBSUB_EVENT, "event").with_child(items).write(&mut content, ns::CLIENT);
+    Delay { from: None, stamp: DateTime::from_unix_ms(published.0), reason: None }
+        .to_element()
+        .write(&mut content, ns::CLIENT);
+    // Copied, so that the cache holds no spare capacity.
+    LastItem { published, content: Bytes::copy_from_slice(&content) }
+}
