@@ -25,6 +25,8 @@ pub struct RouterConfig {
     pub hibernation_timeout: Duration,
     /// How long a shard may be without a leader before quorum recovery starts.
     pub quorum_recovery_after: Duration,
+    /// The memory for the cached data of offline accounts, over all shards that this router leads.
+    pub cache_bytes: usize,
 }
 
 impl RouterConfig {

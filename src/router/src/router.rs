@@ -135,6 +135,18 @@ impl Router {
         self.local_leaders(false).into_iter().filter_map(shard_leader).collect()
     }
 
+    /// Drops the caches of offline accounts, and those of other accounts when they go offline. Call it after their stored data has changed
+    /// without their leaders' knowledge.
+    pub fn clear_caches(&self) {
+        self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
+    }
+
+    /// Divides the cache evenly among the shards that this router leads, and returns the bytes in use.
+    pub(crate) fn rebalance_caches(&self) -> usize {
+        let leaders = self.all_shard_leaders();
+        leaders.iter().map(|leader| leader.resize_cache(self.config.cache_bytes / leaders.len())).sum()
+    }
+
     /// Forgets an unreachable router as the leader of shards without a local replica, so that another router is asked.
     pub fn forget_leader(&self, node: NodeId) {
         let replicated = BTreeSet::from_iter(self.replicas.read().keys().copied());

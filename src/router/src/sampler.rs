@@ -1,4 +1,4 @@
-//! Samples queue depths and the cluster's health into gauges.
+//! Samples queue depths, cache sizes and the cluster's health into gauges.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use vesta_engine::DomainKind;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::{NodeId, ShardId};
 
+use crate::metrics::cache::CACHE;
 use crate::metrics::queues;
 use crate::raft::{Group, Machine};
 use crate::router::Router;
@@ -23,6 +24,8 @@ pub async fn run(router: Arc<Router>) {
         loop {
             sample_queues(&router);
             sample_shards(&router);
+            CACHE.bytes.set(router.rebalance_caches() as i64);
+            CACHE.limit_bytes.set(router.config.cache_bytes as i64);
             tokio::time::sleep(INTERVAL).await;
         }
     };

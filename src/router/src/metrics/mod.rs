@@ -4,8 +4,10 @@
 //! |---|---|
 //! | [`queues`] | the bounded queues |
 //! | `raft` | commits, the log and snapshots of all Raft groups |
+//! | `cache` | the caches of offline accounts |
 //! | `health`, `peers` | the cluster's health; the queues for other servers |
 
+pub(crate) mod cache;
 pub(crate) mod health;
 mod peers;
 pub mod queues;
@@ -130,6 +132,7 @@ impl RouterMetrics {
         let help = "Events of protocol modules, such as published items, push notifications and spam reports";
         registry.register("vesta_module_events", help, self.module_events.clone());
         raft::register(registry);
+        cache::register(registry);
         self.health_gauges.register(registry);
         self.peers.register(registry);
         self.create_series();

@@ -67,8 +67,11 @@ impl QueuedForward {
 
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn mark_requeued(&mut self) {
-        if let Forward::Single(RoutedStanza { stanza, .. }) = &mut self.forward {
-            Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
+        match &mut self.forward {
+            Forward::Broadcast(broadcast) if !broadcast.stanza.flags.has(Flags::TO_ACCOUNTS) => {}
+            Forward::Single(RoutedStanza { stanza, .. }) | Forward::Broadcast(Broadcast { stanza, .. }) => {
+                Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
+            }
         }
         self.queued_at = clock::instant();
     }

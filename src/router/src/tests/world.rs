@@ -474,6 +474,7 @@ impl World {
         let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
         let router = Router::new(RouterParts {
             config: RouterConfig {
+                cache_bytes: 64 << 20,
                 name: name.to_owned(),
                 address: name.to_owned(),
                 join: self.join_addresses.clone(),

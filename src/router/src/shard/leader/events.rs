@@ -55,6 +55,16 @@ impl ShardLeader {
         self.queues.level()
     }
 
+    /// Sets the shard's share of the router's cache of offline accounts, and returns the bytes in use.
+    pub fn resize_cache(&self, bytes_max: usize) -> usize {
+        self.queues.resize_cache(bytes_max)
+    }
+
+    /// See [`Router::clear_caches`](crate::Router::clear_caches).
+    pub fn clear_cache(&self) {
+        self.queues.clear_cache();
+    }
+
     pub(super) fn start_runner(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
         if let Some(remaining) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
             self.spawn(remaining);

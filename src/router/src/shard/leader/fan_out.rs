@@ -40,6 +40,10 @@ impl ShardLeader {
             return Err(NotLeading);
         }
         let Broadcast { stanza, recipients, guard, term } = broadcast;
+        if stanza.flags.has(Flags::TO_ACCOUNTS) {
+            self.submit_requests(broadcast);
+            return Ok(());
+        }
         let Some(sender) = self.stale_sender(stanza, *term) else {
             return self.deliver_broadcast(stanza, recipients, guard);
         };
@@ -59,6 +63,22 @@ impl ShardLeader {
             recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), sender.clone()));
         }
         Ok(())
+    }
+
+    /// Makes a request, such as a login's presence probe, an event of each recipient's account.
+    fn submit_requests(self: &Arc<Self>, Broadcast { stanza, recipients, guard, term }: &Broadcast) {
+        let mut flags = stanza.flags.without(Flags::TO_ACCOUNTS);
+        // The sender's next leader may have repeated the request, and sent further stanzas since.
+        if stanza.from.as_ref().is_some_and(|sender| self.is_earlier_term(sender, *term)) {
+            flags.set(Flags::MAYBE_APPLIED);
+        }
+        for recipient in recipients.iter() {
+            let stanza = Arc::new(Envelope { flags, ..Envelope::clone(stanza) }.with_to(recipient.clone()));
+            self.submit_or_refuse(
+                recipient,
+                Work::Inbound(RoutedStanza { stanza, ingress: None, guard: guard.clone() }),
+            );
+        }
     }
 
     fn deliver_broadcast(
@@ -132,8 +152,11 @@ impl ShardLeader {
     fn stale_sender<'a>(&self, stanza: &'a Envelope, term: Term) -> Option<&'a Jid> {
         let is_presence = matches!(stanza.kind, StanzaType::Presence(kind) if kind != PresenceType::Probe);
         let may_be_stale = is_presence || stanza.flags.has(Flags::JOIN_RESPONSE);
-        let sender = stanza.from.as_ref().filter(|_| may_be_stale)?;
-        let source = || shard_of(sender.bare_str(), self.router.shards());
-        (term < self.router.leader(source()).term).then_some(sender)
+        stanza.from.as_ref().filter(|sender| may_be_stale && self.is_earlier_term(sender, term))
+    }
+
+    /// Whether the sender's shard has had a newer leader since `term`.
+    fn is_earlier_term(&self, sender: &Jid, term: Term) -> bool {
+        term < self.router.leader(shard_of(sender.bare_str(), self.router.shards())).term
     }
 }

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `frames`, `arrivals` | turning client frames and routed stanzas into events |
 //! | `work`, `queues`, `events` | an account's events, their queue, and the loop that runs them |
+//! | `offline_cache` | the cached data of accounts without sessions |
 //! | `process`, `ports` | event handlers, and the engine's view of the cluster |
 //! | `writes`, `offline` | completed database writes; flushes of offline messages |
 //! | `fan_out`, `departures` | broadcasts; ended sessions |
@@ -23,6 +24,7 @@ mod forwarding;
 mod frames;
 mod inspections;
 mod offline;
+mod offline_cache;
 mod outbox_limits;
 mod peer_calls;
 mod ports;
@@ -133,6 +135,7 @@ impl ShardLeader {
             state,
             delivery,
         });
+        leader.resize_cache(leader.router.config.cache_bytes / leader.router.shards().max(1) as usize);
         leader.failover.inherit_hibernating();
         leader.failover.redeliver_all();
         leader.flush_all_offline();
@@ -199,6 +202,7 @@ impl ShardLeader {
             self.forward_unsent(orphaned.key, orphaned.stanzas);
         }
         self.set_phase(Phase::Ended);
+        self.queues.clear_cache();
         if may_be_deposed {
             self.discard_stale_presence();
         }

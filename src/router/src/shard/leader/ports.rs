@@ -17,7 +17,7 @@ use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey
 use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
-use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Jid, StreamError};
+use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
@@ -44,6 +44,8 @@ const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 const OPAQUE_IDS_LEVEL: u32 = 6;
 /// The feature level at which every router can read session slots. Below it they stay unset.
 const SLOTS_LEVEL: u32 = 6;
+/// The feature level at which every router knows [`Flags::TO_ACCOUNTS`]. An older router would skip the accounts that are offline.
+const SHARED_REQUESTS_LEVEL: u32 = 7;
 
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
@@ -265,6 +267,18 @@ impl RoutingPorts for ShardPorts<'_> {
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
         if !self.has_successor.load(Ordering::Relaxed) {
             self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
+        }
+    }
+
+    fn fan_out_request(&self, mut stanza: Envelope, mut to: Vec<Jid>) {
+        let may_share = to.len() > 1 && self.leader.router.feature_level() >= SHARED_REQUESTS_LEVEL;
+        let is_account = |to: &Jid| !to.is_full() && self.domain_kind(to.domain()) == Some(DomainKind::Host);
+        for single in to.extract_if(.., |to| !(may_share && is_account(to))) {
+            self.route(DeliveryClass::StateUpdate, Arc::new(stanza.clone().with_to(single)));
+        }
+        if !to.is_empty() {
+            stanza.flags.set(Flags::TO_ACCOUNTS);
+            self.fan_out(Arc::new(stanza), &to);
         }
     }
 

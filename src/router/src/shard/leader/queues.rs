@@ -21,13 +21,12 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
 use super::Work;
+use super::offline_cache::OfflineCache;
+use crate::metrics::cache::CACHE;
 
 /// The most events that [may be refused](Work::may_be_refused) which one sender can have in an account's queue (P7). All senders together
 /// can have twice as many.
 pub const QUEUED_MAX: usize = 4_096;
-
-/// How many accounts without sessions keep their caches, so that not every offline message needs a query.
-const IDLE_CACHED_MAX: usize = 64;
 
 /// How deep inline runs may nest, when one account's event causes another's.
 const NESTING_MAX: u32 = 4;
@@ -44,10 +43,9 @@ pub struct Queues {
 #[derive(Debug, Default)]
 struct Inner {
     phase: Phase,
-    /// The accounts that are connected, have events, or are kept only for their caches.
+    /// The accounts that are connected or have events.
     slots: HashMap<BareJid, AccountQueue>,
-    /// The accounts kept only for their caches, oldest first. May list accounts that have connected or been evicted since.
-    idle_cached: VecDeque<BareJid>,
+    offline: OfflineCache,
 }
 
 /// Whether queued events run, wait or are forwarded.
@@ -70,8 +68,10 @@ struct AccountQueue {
     account: Option<Box<Account>>,
     running: bool,
     queued: VecDeque<Work>,
-    /// Whether the account has no sessions and is kept only for its caches.
-    is_cache_only: bool,
+    /// Whether the account began without caches, and has had no session since.
+    is_cache_miss: bool,
+    /// Whether the caches may be out of date, so that they must not be kept while the account is offline.
+    is_stale: bool,
 }
 
 /// The result of [`Queues::push`].
@@ -103,13 +103,18 @@ impl Queues {
     /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the party whose share it uses.
     pub fn push_from(&self, jid: &Jid, work: Work, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
         let mut inner = self.inner.lock();
-        let Inner { phase, slots, .. } = &mut *inner;
+        let Inner { phase, slots, offline } = &mut *inner;
         if phase.should_forward(&work) && slots.get(jid.bare_str()).is_none_or(|slot| !slot.running) {
             return PushOutcome::Forward(Box::new(work));
         }
         let slot = match slots.get_mut(jid.bare_str()) {
             Some(slot) => slot,
-            None => slots.entry(jid.to_bare()).or_default(),
+            None => {
+                let account = offline.take(jid.bare_str());
+                CACHE.hits.inc_by(account.is_some().into());
+                let slot = AccountQueue { is_cache_miss: account.is_none(), account, ..AccountQueue::default() };
+                slots.entry(jid.to_bare()).or_insert(slot)
+            }
         };
         if !slot.running && !phase.is_suspended() {
             // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
@@ -130,8 +135,8 @@ impl Queues {
         PushOutcome::Queued
     }
 
-    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's caches are kept if
-    /// they are in use or `keep` returns `true`.
+    /// The next event for the task that runs the account's events. After `None` that task is done, and the account's caches move to the
+    /// offline cache unless they are in use or `keep` returns `true`.
     pub fn next(
         &self,
         jid: &BareJid,
@@ -160,8 +165,8 @@ impl Queues {
             } else if !slot.is_in_use() {
                 // An account that is in use is checked again after its last pending event.
                 match keep() {
-                    true => slot.is_cache_only = false,
-                    false => inner.cache_or_evict(jid),
+                    true => slot.is_cache_miss = false,
+                    false => inner.move_to_offline_cache(jid),
                 }
             }
         }
@@ -194,6 +199,21 @@ impl Queues {
         slot.is_none_or(AccountQueue::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
+    /// Sets the limit of the offline cache, and returns the bytes in use.
+    pub fn resize_cache(&self, bytes_max: usize) -> usize {
+        self.inner.lock().offline.resize(bytes_max)
+    }
+
+    /// Drops the caches of offline accounts now, and those of the other accounts when they go offline.
+    pub fn clear_cache(&self) {
+        let mut inner = self.inner.lock();
+        inner.slots.values_mut().for_each(|slot| slot.is_stale = true);
+        let cached = inner.offline.take_all();
+        // Freeing thousands of accounts must not block the shard's events.
+        drop(inner);
+        drop(cached);
+    }
+
     pub fn level(&self) -> QueueLevel {
         self.inner.lock().slots.values().map(|slot| QueueLevel::of(slot.queued.len(), QUEUED_MAX)).collect()
     }
@@ -204,25 +224,14 @@ impl Queues {
 }
 
 impl Inner {
-    /// Removes an idle account without sessions, or keeps its caches and evicts the oldest such account if there are too many.
-    fn cache_or_evict(&mut self, jid: &BareJid) {
-        let Some(slot) = self.slots.get_mut(jid) else { return };
-        if !slot.account.as_ref().is_some_and(|account| account.is_worth_keeping()) {
-            self.slots.remove(jid);
-            return;
-        }
-        if std::mem::replace(&mut slot.is_cache_only, true) {
-            return;
-        }
-        self.idle_cached.push_back(jid.clone());
-        if self.idle_cached.len() > IDLE_CACHED_MAX
-            && let Some(first) = self.idle_cached.pop_front()
-            && let Some(slot) = self.slots.get_mut(&first)
-            && std::mem::take(&mut slot.is_cache_only)
-            && slot.is_idle()
-            && !slot.is_in_use()
+    /// Removes the queue of an idle account without sessions, and moves its caches to the offline cache.
+    fn move_to_offline_cache(&mut self, jid: &BareJid) {
+        if let Some(AccountQueue { account: Some(account), is_stale: false, is_cache_miss, .. }) =
+            self.slots.remove(jid)
+            && self.offline.insert(account)
+            && is_cache_miss
         {
-            self.slots.remove(&first);
+            CACHE.misses.inc();
         }
     }
 }
@@ -393,6 +402,20 @@ mod tests {
         assert!(matches!(queues.push(&juliet(), stream_ended(4)), PushOutcome::Queued));
         assert_eq!(run(&queues, account), [(3, false), (2, false), (4, false)]);
         assert!(queues.inner.lock().slots.is_empty(), "an account without sessions leaves nothing");
+    }
+
+    #[test]
+    fn clearing_the_cache_also_covers_an_account_whose_event_is_running() {
+        let queues = Queues::default();
+        queues.resize_cache(usize::MAX);
+        let mut account = start(&queues, message());
+        account.cache_sized(7_u8, 1);
+        run(&queues, account);
+        let account = start(&queues, message());
+        assert_eq!(account.cached(), Some(&7_u8));
+        queues.clear_cache();
+        run(&queues, account);
+        assert_eq!(start(&queues, message()).cached::<u8>(), None);
     }
 
     /// P3: completed writes are older than the queued events, and keep their order.

@@ -73,6 +73,7 @@ impl ShardLeader {
         let (owner, guard) = (account.clone(), guard.clone());
         // Without changes, the store only keeps the order of earlier writes.
         let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
+        let is_deferrable = continuation.is_deferrable();
         let done = move |outcome: Result<(), StoreError>| {
             let error = outcome.as_ref().err().map(|error| match error {
                 StoreError::Fenced => "fenced",
@@ -88,7 +89,10 @@ impl ShardLeader {
                 leader.forward_to_next_leader(Work::WriteCompleted(write));
             }
         };
-        self.router.store.submit(self.state.fence, account, changes, Box::new(done));
+        match is_deferrable {
+            true => self.router.store.submit_deferrable(self.state.fence, account, changes, Box::new(done)),
+            false => self.router.store.submit(self.state.fence, account, changes, Box::new(done)),
+        }
     }
 }
 

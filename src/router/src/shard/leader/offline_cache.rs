@@ -1,0 +1,136 @@
+//! Keeps the caches of accounts that have neither sessions nor events. A login reads the roster and the last items of every contact, and
+//! most contacts are offline.
+//!
+//! The cache is bounded in bytes, and evicts the least recently used account. Modules' values of unknown size, such as an empty room, stay
+//! only for the last [`UNSIZED_MAX`] accounts that have any.
+
+use hashlink::{LinkedHashMap, LinkedHashSet};
+use vesta_engine::Account;
+use vesta_xmpp::BareJid;
+
+use crate::metrics::cache::CACHE;
+
+/// How many accounts of a shard keep values of unknown size.
+const UNSIZED_MAX: usize = 64;
+/// The memory that the table needs for each account.
+const ENTRY_BYTES: usize = 96;
+
+/// One shard's cache of offline accounts.
+#[derive(Debug, Default)]
+pub(super) struct OfflineCache {
+    /// The accounts with their sizes, least recently used first.
+    accounts: LinkedHashMap<BareJid, (Box<Account>, usize)>,
+    /// The accounts that may have values of unknown size, least recently used first.
+    with_unsized_values: LinkedHashSet<BareJid>,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl OfflineCache {
+    /// Removes an account for its next event.
+    pub(super) fn take(&mut self, jid: &str) -> Option<Box<Account>> {
+        let (account, bytes) = self.accounts.remove(jid)?;
+        self.bytes -= bytes;
+        Some(account)
+    }
+
+    /// Adds an account as the most recently used one. Returns `false` if it has nothing to cache.
+    pub(super) fn insert(&mut self, mut account: Box<Account>) -> bool {
+        let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_BYTES) else { return false };
+        // An account that cannot fit must not evict all others.
+        if bytes > self.bytes_max {
+            CACHE.evictions.inc();
+            return true;
+        }
+        match account.is_worth_keeping() && account.has_unsized_values() {
+            true => self.keep_unsized_values(account.jid.clone()),
+            false => account.drop_unsized_values(),
+        }
+        self.bytes += bytes;
+        self.accounts.insert(account.jid.clone(), (account, bytes));
+        self.evict_excess();
+        true
+    }
+
+    fn keep_unsized_values(&mut self, jid: BareJid) {
+        self.with_unsized_values.insert(jid);
+        if self.with_unsized_values.len() > UNSIZED_MAX
+            && let Some(oldest) = self.with_unsized_values.pop_front()
+            && let Some((account, _)) = self.accounts.get_mut(&oldest)
+        {
+            account.drop_unsized_values();
+        }
+    }
+
+    /// Sets the limit, and returns the bytes in use.
+    pub(super) fn resize(&mut self, bytes_max: usize) -> usize {
+        self.bytes_max = bytes_max;
+        self.evict_excess();
+        self.bytes
+    }
+
+    /// Empties the cache, and returns its contents.
+    pub(super) fn take_all(&mut self) -> Self {
+        std::mem::replace(self, Self { bytes_max: self.bytes_max, ..Self::default() })
+    }
+
+    fn evict_excess(&mut self) {
+        while self.bytes > self.bytes_max
+            && let Some((_, (_, bytes))) = self.accounts.pop_front()
+        {
+            self.bytes -= bytes;
+            CACHE.evictions.inc();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn account(name: &str, bytes: usize) -> Box<Account> {
+        let mut account = Account::new(BareJid::parse(&format!("{name}@example.com")).expect("a JID"));
+        account.cache_sized(0_u8, bytes);
+        Box::new(account)
+    }
+
+    fn names(cache: &OfflineCache) -> Vec<&str> {
+        cache.accounts.keys().filter_map(|jid| jid.local()).collect()
+    }
+
+    #[test]
+    fn least_recently_used_account_is_evicted_at_the_byte_limit() {
+        let mut cache = OfflineCache { bytes_max: 25_000, ..OfflineCache::default() };
+        cache.insert(account("a", 10_000));
+        cache.insert(account("b", 10_000));
+        let used = cache.take("a@example.com").expect("it is cached");
+        cache.insert(used);
+        cache.insert(account("c", 10_000));
+        assert_eq!(names(&cache), ["a", "c"]);
+        cache.insert(account("huge", 30_000));
+        assert_eq!(names(&cache), ["a", "c"], "an account that cannot fit evicts nobody");
+        assert!((10_000..12_000).contains(&cache.resize(12_000)));
+        assert_eq!(names(&cache), ["c"]);
+    }
+
+    #[test]
+    fn account_without_data_is_not_cached() {
+        let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
+        assert!(!cache.insert(account("nobody", 0)));
+        assert_eq!(cache.bytes, 0);
+    }
+
+    #[test]
+    fn only_recent_accounts_keep_values_of_unknown_size() {
+        let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
+        for number in 0..=UNSIZED_MAX {
+            let mut account = account(&format!("u{number}"), 1);
+            account.cache(String::new());
+            account.keep_cached();
+            cache.insert(account);
+        }
+        let [first, second] = ["u0@example.com", "u1@example.com"].map(|jid| cache.take(jid).expect("it is cached"));
+        assert_eq!((first.cached::<u8>(), first.cached::<String>()), (Some(&0), None));
+        assert!(second.cached::<String>().is_some());
+    }
+}
