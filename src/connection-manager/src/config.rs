@@ -150,6 +150,8 @@ pub struct LimitsConfig {
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub concurrent_logins_max: usize,
+    /// The stanzas that new sessions' initial presence and room joins may have in flight, per worker thread.
+    pub login_stanzas_per_thread: u32,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait: Duration,
     /// Rate limit on new logins. Excess logins wait.
@@ -197,6 +199,7 @@ impl Default for LimitsConfig {
             authentication_timeout: Duration::from_secs(30),
             handshake_timeout: Duration::from_secs(10),
             concurrent_logins_max: 256,
+            login_stanzas_per_thread: 500,
             memory: None,
             login_wait: Duration::from_secs(10),
             login_rate: Rate { per_second: 2_000.0, burst: 20_000.0 },

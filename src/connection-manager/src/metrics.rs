@@ -180,6 +180,8 @@ pub struct Metrics {
     pub logins_waiting: Gauge,
     /// The recent peak of logins waiting for admission.
     pub logins_waiting_peak: Gauge,
+    /// New sessions whose initial presence or room join waits for the login budget.
+    pub session_starts_waiting: Gauge,
     /// 1 while limits are shared with the other connection managers.
     pub limits_shared: Gauge,
     /// Stanzas from clients that no router has accepted yet.
@@ -333,6 +335,11 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
             "xmpp_server_logins_waiting_peak",
             "Most logins waiting for admission in the last 10 to 20 seconds",
             m.logins_waiting_peak,
+        ),
+        (
+            "xmpp_server_session_starts_waiting",
+            "New sessions whose initial presence or room join waits because of limits.login_stanzas",
+            m.session_starts_waiting,
         ),
         (
             "xmpp_server_limits_shared",

@@ -51,6 +51,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
     CLIENT_WINDOW.report(windows);
     CLIENT_OUTPUT.report(outputs);
     shared.login_queue.report_metrics();
+    shared.metrics.session_starts_waiting.set(shared.login_budget.waiting() as i64);
     shared.uplink.report_metrics();
 }
 

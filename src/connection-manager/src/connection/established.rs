@@ -50,7 +50,7 @@ impl Established {
         leftover: Vec<u8>,
         admitted: AdmittedConnection,
     ) -> Self {
-        let input = Input::new(&shared, scanner, leftover);
+        let input = Input::new(&shared, handle.session(), scanner, leftover);
         handle.session().record_contact(shared.clock.now_s());
         Self { shared, transport, handle, input, output: Output::default(), _admitted: admitted }
     }
@@ -81,6 +81,8 @@ impl Established {
     }
 
     async fn finish(self, end: StreamEnd) {
+        // Returns the session's part of the login budget, because closing may take long.
+        drop(self.input);
         let session = self.handle.session();
         tracing::debug!(jid = %session.jid, ?end, "stream ended");
         self.shared.metrics.stream_closed(match &end {

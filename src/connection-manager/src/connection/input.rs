@@ -20,6 +20,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
 use super::Shared;
+use super::session_start::SessionStart;
 use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
 use crate::uplink::session::{CloseCause, Session};
@@ -73,11 +74,12 @@ pub(super) struct Input {
     /// Unprocessed bytes: those read after the session's window of unaccepted stanzas filled up, or after the negotiation's last element.
     /// Usually empty.
     leftover: Vec<u8>,
+    start: SessionStart,
 }
 
 impl Input {
     /// Continues reading where the negotiation stopped.
-    pub(super) fn new(shared: &Shared, scanner: Scanner, leftover: Vec<u8>) -> Self {
+    pub(super) fn new(shared: &Shared, session: &Session, scanner: Scanner, leftover: Vec<u8>) -> Self {
         let now = Instant::now();
         Self {
             scanner,
@@ -85,6 +87,7 @@ impl Input {
             stanza_bucket: Bucket::new(shared.limits.stanza_rate, now),
             pause: None,
             leftover,
+            start: SessionStart::new(session, shared),
         }
     }
 
@@ -96,6 +99,7 @@ impl Input {
         session: &Arc<Session>,
         shared: &Shared,
     ) -> Poll<Option<StreamEnd>> {
+        ready!(self.start.poll(cx, session, shared));
         if !session.may_read(shared.limits.outgoing_bytes) {
             return Poll::Pending;
         }
@@ -128,11 +132,15 @@ impl Input {
                 Ok(None) => break,
                 Ok(Some(item)) => {
                     stanzas += 1;
-                    if let Some(end) = handle_item(item, session, shared) {
+                    if let Some(end) = handle_item(item, &mut self.start, session, shared) {
                         return Some(end);
                     }
                 }
                 Err(error) => return Some(StreamEnd::failed(error)),
+            }
+            if self.start.is_waiting() {
+                self.leftover = rest.to_vec();
+                break;
             }
             if !session.may_read(shared.limits.outgoing_bytes) {
                 shared.metrics.record_limit(LimitLabel::Window);
@@ -156,7 +164,7 @@ impl Input {
     }
 }
 
-fn handle_item(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
+fn handle_item(item: Item, start: &mut SessionStart, session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
     match item {
         Item::Stanza(mut stanza) => {
             shared.metrics.stanza_read(stanza.kind);
@@ -168,7 +176,7 @@ fn handle_item(item: Item, session: &Arc<Session>, shared: &Shared) -> Option<St
             // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
             stanza.from = Some(session.jid.clone().into());
             let trace = begin_trace(&stanza, &session.jid);
-            session.submit(Inbound::Stanza(Arc::new(stanza), trace));
+            start.submit(Inbound::Stanza(Arc::new(stanza), trace), session, shared);
             None
         }
         Item::Rejected(rejected) => {

@@ -24,6 +24,7 @@ use crate::metrics::{LimitLabel, Metrics};
 
 /// The minimum time for which a step may hold its slot.
 const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
+const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const OVER_QUOTA_SLOT_TIME: Duration = Duration::from_millis(50);
 /// How long a step may hold its slot, as a multiple of the recent average. Under load all steps take longer and must keep their slots, or
 /// concurrency would be unbounded again.
@@ -196,7 +197,14 @@ impl LoginQueue {
         if queue.waiters.len() < self.limits.concurrent_logins_max { Duration::ZERO } else { queue.expected_wait() }
     }
 
-    fn refuse(&self) -> Overloaded {
+    /// How long a request to a router may make no progress before it counts as stalled. It follows the duration of authentication, which
+    /// grows with the load on the routers and the database.
+    pub(super) fn stall_timeout(&self) -> Duration {
+        let average_duration = self.state.lock().queues[Step::Authenticate as usize].average_duration;
+        Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).clamp(STALL_TIMEOUT_MIN, SLOT_TIME_MIN)
+    }
+
+    pub(super) fn refuse(&self) -> Overloaded {
         self.metrics.record_limit(LimitLabel::Logins);
         Overloaded
     }

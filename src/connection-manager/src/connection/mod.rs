@@ -5,6 +5,7 @@
 //! | [`limits`] | connection admission and rate limits |
 //! | [`registrations`] | the rate limit on new accounts |
 //! | [`login_queue`] | login admission under load |
+//! | [`login_budget`], [`session_start`] | limits the work that logins cause after binding |
 //! | [`memory`] | the memory limit check |
 //! | [`transport`] | TCP, TLS, WebSocket or a pipe |
 //! | [`websocket`] | RFC 7395 frames, as a byte stream |
@@ -18,11 +19,13 @@ mod close;
 mod established;
 pub(crate) mod input;
 pub(crate) mod limits;
+mod login_budget;
 mod login_queue;
 pub(crate) mod memory;
 mod negotiate;
 mod output;
 mod registrations;
+mod session_start;
 mod transport;
 mod websocket;
 mod whitespace;
@@ -45,6 +48,7 @@ use crate::tls::Certificates;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{Admission, AdmittedConnection};
+use login_budget::LoginBudget;
 use login_queue::{LoginQueue, Step};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
@@ -65,6 +69,7 @@ pub(crate) struct Shared {
     pub(crate) metrics: Metrics,
     pub(crate) admission: Arc<Admission>,
     pub(crate) login_queue: LoginQueue,
+    pub(crate) login_budget: Arc<LoginBudget>,
     pub(crate) clock: Clock,
     /// The resumption settings granted to clients that request resumption.
     pub(crate) resumption: ResumptionConfig,
@@ -84,6 +89,8 @@ impl Shared {
         reputation: ReputationTracker,
     ) -> Arc<Self> {
         let limits = config.limits.clone();
+        let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
+        let login_stanzas = limits.login_stanzas_per_thread.saturating_mul(threads as u32);
         Arc::new(Self {
             offer: ArcSwap::from_pointee(offer(config)),
             host_offers: ArcSwap::from_pointee(config.host_offers.clone()),
@@ -94,6 +101,7 @@ impl Shared {
             uplink,
             peers: crate::peers::Peers::new(config),
             admission: Admission::new(limits.clone(), metrics.clone(), reputation),
+            login_budget: Arc::new(LoginBudget::new(login_stanzas, limits.login_wait)),
             login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
             metrics,
             limits,
@@ -142,6 +150,21 @@ impl Shared {
         self.login_queue
             .run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
             .await
+    }
+
+    /// Runs a bind once a login slot is free and the login budget allows another session.
+    async fn admit_bind<T>(&self, work: impl Future<Output = T>) -> Result<T, login_queue::Overloaded> {
+        let mut work = std::pin::pin!(work);
+        let admitted = async {
+            // A bind that waits for a leaderless shard returns its permit early.
+            if let Some(_permit) = self.login_budget.bind().await.ok_or_else(|| self.login_queue.refuse())?
+                && let Ok(bound) = tokio::time::timeout(self.login_queue.stall_timeout(), &mut work).await
+            {
+                return Ok(bound);
+            }
+            Ok(work.await)
+        };
+        self.login_queue.run(Step::Bind, admitted).await?
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

@@ -595,3 +595,19 @@ async fn expect_client_state(router: &mut Router) -> (ClientState, bool) {
         other => panic!("no state: {other:?}"),
     }
 }
+
+/// F21: the budget admits one start request at a time, and the router accepts none.
+#[test]
+fn start_requests_over_the_login_budget_keep_their_order_and_survive_a_stall() {
+    run(async {
+        let world = World::start_with_limits(|limits| limits.login_stanzas_per_thread = 0);
+        let mut router = world.router().await;
+        let mut client = world.bound_client(&mut router, 1, "balcony").await;
+        let joins: String = (2..8).map(|id| format!("<presence id='{id}' to='r{id}@rooms.example.com/j'/>")).collect();
+        client.send(&format!("<presence id='1'/>{joins}<message id='8' to='romeo@example.com'/>")).await;
+        for number in 1..=8 {
+            let (sequence, stanza) = router.expect_stanza(1).await;
+            assert_eq!((sequence, stanza.id.as_deref()), (number, Some(&*number.to_string())));
+        }
+    });
+}

@@ -126,7 +126,7 @@ impl Negotiation {
         self.flush().await?;
         let bound =
             self.shared.uplink.bind(account, resource, self.stream, self.stream_details(flags), self.login.trace);
-        let bound = self.unless_disconnected(self.shared.login_queue.run(Step::Bind, bound)).await?;
+        let bound = self.unless_disconnected(self.shared.admit_bind(bound)).await?;
         let bound = bound.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
         match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {

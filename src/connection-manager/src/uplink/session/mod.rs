@@ -10,6 +10,7 @@
 mod activity;
 mod backpressure;
 mod managed;
+mod progress;
 mod received;
 
 use std::sync::Arc;
@@ -70,6 +71,8 @@ struct State {
     /// The XEP-0198 state, once the client has enabled stream management.
     management: Option<Box<StreamManagement>>,
     activity: Activity,
+    /// Whether to wake the connection's task when the router next accepts an event.
+    wakes_on_accept: bool,
 }
 
 /// The client's state (XEP-0352), and whether the router knows it.
@@ -389,13 +392,14 @@ impl Session {
         self.stream.store(stream.0, Ordering::Relaxed);
     }
 
-    /// Queues an event from the client for the router.
-    pub(crate) fn submit(self: &Arc<Self>, event: Inbound) {
+    /// Queues an event from the client for the router, and returns its sequence number.
+    pub(crate) fn submit(self: &Arc<Self>, event: Inbound) -> Sequence {
         let mut state = self.state.lock();
         if state.phase == Phase::Live {
             state.window.push(event);
             state.send_pending(self);
         }
+        state.window.last()
     }
 
     /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether this finishes the session.
@@ -521,6 +525,9 @@ impl State {
         self.window.accept(sequence);
         if self.window.accepted() > before {
             self.notify_accepted();
+            if std::mem::take(&mut self.wakes_on_accept) {
+                self.wake();
+            }
         }
     }
 

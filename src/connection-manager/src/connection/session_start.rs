@@ -1,0 +1,149 @@
+//! Passes a new session's initial presence and room joins through the [login budget](super::login_budget).
+//!
+//! While such a request waits, the connection reads nothing further, so the client's stanzas keep their order. Resumed sessions, and
+//! sessions older than [`START_SECONDS`], never wait.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures_util::future::BoxFuture;
+use tokio::time::{Instant, Sleep, sleep};
+use vesta_wire::attach::Inbound;
+use vesta_wire::{Epoch, Sequence};
+use vesta_xmpp::{PresenceType, StanzaType};
+
+use super::Shared;
+use super::login_budget::Permit;
+use crate::uplink::session::Session;
+
+/// For how long after binding a session's requests count as part of its login.
+const START_SECONDS: u32 = 60;
+/// The most start requests that one session has in flight, which is its share of the budget.
+const IN_FLIGHT_MAX: usize = 4;
+/// After this many stall checks, a request returns its permit even if its session still receives stanzas.
+const STALL_CHECKS_MAX: u8 = 8;
+
+/// A session's state for start requests.
+#[derive(Debug)]
+pub(super) struct SessionStart {
+    /// The end of the start phase, in seconds of the manager's clock.
+    until_s: u32,
+    has_sent_presence: bool,
+    /// `None` while no request waits or is in flight.
+    requests: Option<Box<Requests>>,
+}
+
+struct Requests {
+    /// The request that waits, and its place in the budget's queue.
+    waiting: Option<(Inbound, BoxFuture<'static, Option<Permit>>)>,
+    in_flight: VecDeque<(Sequence, Option<Permit>)>,
+    /// The session's last frame when the previous request ended. Later frames count as the oldest request's cost.
+    counted: Sequence,
+    /// A request may wait for a leaderless shard or a lost manager, which costs nothing. So it ends if no frame arrives between two checks.
+    stall_check: Pin<Box<Sleep>>,
+    stall_checks: u8,
+    received_at_check: Sequence,
+}
+
+impl SessionStart {
+    pub(super) fn new(session: &Session, shared: &Shared) -> Self {
+        let until_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + START_SECONDS };
+        Self { until_s, has_sent_presence: false, requests: None }
+    }
+
+    /// Submits a client's event to its session, or holds it if it is a start request that must wait.
+    pub(super) fn submit(&mut self, event: Inbound, session: &Arc<Session>, shared: &Shared) {
+        if !self.is_start_request(&event, shared) {
+            session.submit(event);
+            return;
+        }
+        let requests = self.requests.get_or_insert_with(|| Box::new(Requests::new(shared)));
+        match (requests.in_flight.len() < IN_FLIGHT_MAX).then(|| shared.login_budget.try_start()).flatten() {
+            Some(permit) => requests.send(event, Some(permit), session, shared),
+            None => requests.waiting = Some((event, Box::pin(shared.login_budget.clone().start()))),
+        }
+    }
+
+    /// Whether a request waits. No further event may be submitted meanwhile.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.requests.as_ref().is_some_and(|requests| requests.waiting.is_some())
+    }
+
+    /// Returns the permits of finished requests, and sends the waiting one when it may. Ready if no request waits.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &Shared) -> Poll<()> {
+        let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
+        requests.release_finished(cx, session, shared);
+        if let Some((_, permit)) = &mut requests.waiting {
+            if requests.in_flight.len() >= IN_FLIGHT_MAX {
+                return Poll::Pending;
+            }
+            let permit = ready!(permit.as_mut().poll(cx));
+            if let Some((event, _)) = requests.waiting.take() {
+                requests.send(event, permit, session, shared);
+                requests.release_finished(cx, session, shared);
+            }
+        }
+        self.requests.take_if(|requests| requests.in_flight.is_empty());
+        Poll::Ready(())
+    }
+
+    fn is_start_request(&mut self, event: &Inbound, shared: &Shared) -> bool {
+        let Inbound::Stanza(stanza, _) = event else { return false };
+        stanza.kind == StanzaType::Presence(PresenceType::Available)
+            && shared.clock.now_s() < self.until_s
+            && match &stanza.to {
+                None => !std::mem::replace(&mut self.has_sent_presence, true),
+                Some(to) => to.is_full(),
+            }
+    }
+}
+
+impl Requests {
+    fn new(shared: &Shared) -> Self {
+        let (waiting, in_flight, counted, stall_checks, received_at_check) = Default::default();
+        let stall_check = Box::pin(sleep(shared.login_queue.stall_timeout()));
+        Self { waiting, in_flight, counted, stall_check, stall_checks, received_at_check }
+    }
+
+    fn send(&mut self, event: Inbound, permit: Option<Permit>, session: &Arc<Session>, shared: &Shared) {
+        if self.in_flight.is_empty() {
+            (self.counted, self.stall_checks) = (session.watch_progress().received, 0);
+            self.schedule_stall_check(self.counted, shared);
+        }
+        self.in_flight.push_back((session.submit(event), permit));
+    }
+
+    fn release_finished(&mut self, cx: &mut Context<'_>, session: &Session, shared: &Shared) {
+        while let Some((oldest, _)) = self.in_flight.front() {
+            let progress = session.watch_progress();
+            let is_accepted = *oldest <= progress.accepted;
+            if !is_accepted && self.stall_check.as_mut().poll(cx).is_pending() {
+                return;
+            }
+            self.stall_checks += 1;
+            let is_stalled = progress.received == self.received_at_check || self.stall_checks >= STALL_CHECKS_MAX;
+            if is_accepted || is_stalled {
+                // Frames are accepted in order, so the requests behind a stalled one end with it.
+                for _ in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
+                    shared.login_budget.record_cost(progress.received.0.saturating_sub(self.counted.0));
+                    (self.counted, self.stall_checks) = (progress.received, 0);
+                }
+            }
+            self.schedule_stall_check(progress.received, shared);
+        }
+    }
+
+    fn schedule_stall_check(&mut self, received: Sequence, shared: &Shared) {
+        self.received_at_check = received;
+        self.stall_check.as_mut().reset(Instant::now() + shared.login_queue.stall_timeout());
+    }
+}
+
+impl fmt::Debug for Requests {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Requests").field("in_flight", &self.in_flight.len()).finish_non_exhaustive()
+    }
+}
