@@ -204,6 +204,17 @@ def storage() -> list[Panel]:
             {"{{state}}": total("vesta_database_connections", "state"), "limit": total("vesta_database_connections_limit")},
         ),
         queues("Queues", "database_.*"),
+        graph("SQL statements", "ops", {"statements": rate("vesta_database_statements_total")}),
+        graph(
+            "Cache of offline accounts",
+            "ops",
+            {event: rate(f"vesta_router_cache_{event}_total") for event in ("hits", "misses", "evictions")},
+        ),
+        graph(
+            "Cache size",
+            "bytes",
+            {"used": total("vesta_router_cache_size_bytes"), "limit": total("vesta_router_cache_limit_bytes")},
+        ),
         graph(
             "Messages",
             "cps",

@@ -84,6 +84,7 @@ impl Admin {
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::poll_settings(admin.clone()));
+        admin.router.spawn(crate::cache_epoch::poll(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
         crate::jobs::start(&admin);

@@ -13,6 +13,7 @@
 //! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; bridges' status reports |
 //! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
 //! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
+//! | `cache_epoch` | drops the router's caches after an import |
 //! | `statistics` | the daily roll-ups |
 //! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
 
@@ -20,6 +21,7 @@ pub mod access;
 mod admin;
 mod audit;
 pub mod bridges;
+mod cache_epoch;
 mod commands;
 mod console;
 mod directory;

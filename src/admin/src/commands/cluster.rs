@@ -36,6 +36,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Decommission. The router's shards move to the others, and it leaves the cluster.",
         decommission,
     );
+    registry.add(
+        "cluster.clear-cache",
+        "DELETE /cluster/cache",
+        Operator,
+        "Clear cache. All routers read offline accounts from the database again.",
+        clear_cache,
+    );
     registry
         .add("cluster.size", "PUT /cluster/size", Operator, "Set size. Surplus routers are decommissioned.", resize)
         .effect = Effect::Destructive;
@@ -57,6 +64,12 @@ pub(super) fn register(registry: &mut Registry) {
             shutdown,
         )
         .effect = Effect::Destructive;
+}
+
+async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
+    call.store.raise_cache_epoch().await?;
+    call.router.clear_caches();
+    done("All routers clear their caches within a second.")
 }
 
 async fn load(call: Call, _: Nothing) -> Result<Load> {

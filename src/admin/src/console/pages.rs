@@ -275,7 +275,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/cluster", title: "Cluster", section: "Server", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1",
-        actions: &["cluster.size", "cluster.restart", "cluster.shutdown"],
+        actions: &["cluster.size", "cluster.clear-cache", "cluster.restart", "cluster.shutdown"],
         panels: &[
             live("cluster.health"),
             Panel { row_actions: &["cluster.drain"], ..live("cluster.managers") },

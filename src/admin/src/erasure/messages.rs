@@ -23,6 +23,10 @@ pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Resu
             }
         }
     }
+    if count > 0 {
+        // Leaders cache the number of each account's offline messages.
+        admin.store.raise_cache_epoch().await?;
+    }
     Ok(count)
 }
 

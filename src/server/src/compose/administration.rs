@@ -132,6 +132,8 @@ impl Configuration for RouterConfiguration {
                 tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
             }
             self.router.replace_engine(engine);
+            // Cached filter rules depend on the modules, and the data of a disabled service changes without its leader.
+            self.router.clear_caches();
             self.engines
                 .hub
                 .retain_queues(|name| effective.plugins.grpc.iter().any(|it| it.enabled && it.name == name));

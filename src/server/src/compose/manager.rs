@@ -105,6 +105,7 @@ fn limits(settings: &Settings) -> LimitsConfig {
         authentication_timeout: limits.login_timeout.0,
         handshake_timeout: limits.handshake_timeout.0,
         concurrent_logins_max: limits.concurrent_logins,
+        login_stanzas_per_thread: limits.login_stanzas,
         login_wait: limits.login_queue_timeout.0,
         login_rate: Rate { per_second: limits.logins_per_second, burst: 10.0 * limits.logins_per_second },
         memory: Some(limits.memory.0).filter(|bytes| *bytes > 0),

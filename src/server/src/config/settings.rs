@@ -149,6 +149,9 @@ pub struct Storage {
     /// Keeps a full-text index of archived messages, for the console's search and XEP-0431. It costs disk space and time for each
     /// message. `vesta ctl archive reindex` adds older messages.
     pub search_index: bool,
+    /// Memory per router for the rosters and last published items of offline accounts, which their contacts' logins read. An account with
+    /// 50 contacts takes about 16 KiB.
+    pub cache_size: Size,
 }
 
 impl Default for Storage {
@@ -161,6 +164,7 @@ impl Default for Storage {
             connect_timeout: Period::seconds(3),
             retry_timeout: Period::seconds(30),
             search_index: false,
+            cache_size: Size(256 << 20),
         }
     }
 }
@@ -259,6 +263,9 @@ pub struct Limits {
     pub handshake_timeout: Period,
     /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
     pub concurrent_logins: usize,
+    /// Stanzas that new sessions' initial presence and room joins may have in flight, per thread of a connection manager. Further logins
+    /// queue. A lower value protects the latency of users who are online, and a higher one lets more clients log in per second.
+    pub login_stanzas: u32,
     /// Longest wait in the login queue. A client that would wait longer is told immediately to retry later.
     pub login_queue_timeout: Period,
     /// Logins per second at one connection manager, with a burst of ten times as many. Further logins queue.
@@ -303,6 +310,7 @@ impl Default for Limits {
             login_timeout: Period::seconds(90),
             handshake_timeout: Period::seconds(60),
             concurrent_logins: 256,
+            login_stanzas: 500,
             login_queue_timeout: Period::seconds(10),
             logins_per_second: 2_000.0,
             memory: Size(0),

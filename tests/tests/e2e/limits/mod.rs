@@ -26,7 +26,7 @@ const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_CAP: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const TESTED_ELSEWHERE: [(&str, &str); 33] = [
+const TESTED_ELSEWHERE: [(&str, &str); 35] = [
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "a_long_response_arrives"),
     ("a page of a list", "a_page_is_cut_by_the_written_size"),
@@ -37,6 +37,8 @@ const TESTED_ELSEWHERE: [(&str, &str); 33] = [
     ("`limits.memory`", "f22_low_memory_refuses_new_logins_and_keeps_existing_sessions"),
     ("`limits.concurrent_logins`", "stalled_handshakes_over_their_share"),
     ("`limits.logins_per_second`", "new_logins_are_rate_limited"),
+    ("`limits.login_stanzas`", "costlier_logins_get_less_concurrency"),
+    ("`storage.cache_size`", "least_recently_used_account_is_evicted_at_the_byte_limit"),
     ("`limits.login_queue_timeout`", "f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later"),
     ("`limits.connections_per_address`", "connection_over_the_per_address_limit_is_closed_silently"),
     ("`limits.connections_per_second`", "new_connections_are_rate_limited"),

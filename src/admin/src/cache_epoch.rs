@@ -1,0 +1,21 @@
+//! Drops this router's caches when an import, an erasure or an administrator has raised the database's cache epoch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::Admin;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) async fn poll(admin: Arc<Admin>) {
+    let mut known = None;
+    loop {
+        match admin.store.cache_epoch().await {
+            Ok(epoch) if known.replace(epoch) != Some(epoch) => admin.router.clear_caches(),
+            Ok(_) => {}
+            // The store logs a database outage itself.
+            Err(error) => tracing::debug!(%error, "cannot read the cache epoch; retrying"),
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
