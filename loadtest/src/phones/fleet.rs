@@ -1,0 +1,91 @@
+//! The phones of one process that are online, each in a task of its own.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Phone, Population, stanzas};
+use crate::error::Error;
+use crate::for_each::for_each;
+use crate::progress::Progress;
+
+/// How many writes may wait for one phone. Further ones delay the schedule, which counts as latency.
+const OUTBOX_MAX: usize = 32;
+const LOGOUTS_AT_ONCE: usize = 20;
+
+struct OnlinePhone {
+    outbox: mpsc::Sender<Vec<String>>,
+    task: AbortOnDropHandle<Result<(), Error>>,
+}
+
+/// The phones that are online, by number.
+pub struct Fleet {
+    population: Arc<Population>,
+    progress: Arc<Progress>,
+    phones: RefCell<BTreeMap<usize, OnlinePhone>>,
+}
+
+impl Fleet {
+    pub fn new(population: &Arc<Population>, progress: &Arc<Progress>) -> Self {
+        Self { population: population.clone(), progress: progress.clone(), phones: RefCell::default() }
+    }
+
+    /// Brings phones online with `start`, and records how long each one takes.
+    pub async fn start(
+        &self,
+        numbers: Range<usize>,
+        at_once: usize,
+        start: impl AsyncFn(usize) -> Result<Phone, Error>,
+    ) -> Result<(), Error> {
+        let recorder = &self.population.recorder;
+        let start_one = async |number| {
+            let began_us = recorder.now_us();
+            let phone = start(number).await?;
+            recorder.record(recorder.now_us(), [began_us]);
+            let (outbox, receiver) = mpsc::channel(OUTBOX_MAX);
+            #[allow(clippy::disallowed_methods, reason = "the handle owns the task, and aborts it on drop")]
+            let task = AbortOnDropHandle::new(tokio::spawn(phone.stay_online(receiver)));
+            self.phones.borrow_mut().insert(number, OnlinePhone { outbox, task });
+            Ok(())
+        };
+        self.progress.begin_stage("logging in", numbers.len() as u64);
+        for_each(numbers, at_once, &self.progress, start_one).await.map(drop)
+    }
+
+    /// Logs phones in completely.
+    pub async fn log_in(&self, numbers: Range<usize>, at_once: usize) -> Result<(), Error> {
+        self.start(numbers, at_once, async |number| Phone::log_in(&self.population, number).await).await
+    }
+
+    /// Makes `count` writes at a fixed interval. `next` gets the time at which a write is due, and returns its phone and its stanzas.
+    pub async fn send_paced(&self, count: u32, interval: Duration, mut next: impl FnMut(u64) -> (usize, Vec<String>)) {
+        let (began, began_us) = (Instant::now(), stanzas::wall_clock_us());
+        for offset in (0..count).map(|index| interval * index) {
+            sleep_until(began + offset).await;
+            let (number, stanzas) = next(began_us + offset.as_micros() as u64);
+            let outbox = self.phones.borrow().get(&number).map(|phone| phone.outbox.clone());
+            // A phone that has failed reports its error when it is logged out.
+            if let Some(outbox) = outbox
+                && outbox.send(stanzas).await.is_ok()
+            {
+                self.population.count("sent");
+            }
+        }
+    }
+
+    pub async fn log_out(self) -> Result<(), Error> {
+        let phones = self.phones.into_inner();
+        self.progress.begin_stage("logging out", phones.len() as u64);
+        let log_out = async |OnlinePhone { outbox, task }| {
+            drop(outbox);
+            task.await.map_err(Error::task)?
+        };
+        for_each(phones.into_values(), LOGOUTS_AT_ONCE, &self.progress, log_out).await.map(drop)
+    }
+}

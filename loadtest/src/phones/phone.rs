@@ -1,0 +1,149 @@
+//! One phone: the steps of its login, and its answers to incoming stanzas.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use vesta_xmpp::{Envelope, Flags, IqType, StanzaType, ns};
+
+use super::connection::{ANSWER_TIMEOUT, Connection, Input, back_off};
+use super::{Population, stanzas};
+use crate::error::Error;
+
+/// A phone with a bound session.
+pub struct Phone(Connection);
+
+impl Phone {
+    /// Binds a session, and sends no stanza.
+    pub async fn connect(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
+        Box::pin(Connection::open(population.clone(), number)).await.map(Self)
+    }
+
+    /// Logs in completely. Tries again if the server is overloaded or the session is lost.
+    pub async fn log_in(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
+        let mut attempt = 0;
+        loop {
+            attempt += 1;
+            match Box::pin(Self::log_in_once(population, number)).await {
+                Ok(phone) => return Ok(phone),
+                Err(error) => back_off(population, number, attempt, error).await?,
+            }
+        }
+    }
+
+    async fn log_in_once(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
+        let (mut phone, domain) = (Self::connect(population, number).await?, population.target.domain());
+        phone.request(stanzas::first_requests(domain)).await?;
+        phone.send(vec![stanzas::initial_presence()]).await?;
+        for (room, _) in population.size.rooms_of(number, domain) {
+            phone.request(vec![stanzas::query(&room, ns::DISCO_INFO)]).await?;
+            phone.join(&room).await?;
+            phone.request(vec![stanzas::last_page(&room)]).await?;
+        }
+        Ok(phone)
+    }
+
+    pub async fn send(&mut self, stanzas: Vec<String>) -> Result<(), Error> {
+        self.0.send(stanzas, false).await
+    }
+
+    /// Sends IQ requests together, and waits for their answers. An error counts as `refused`.
+    pub async fn request(&mut self, requests: Vec<String>) -> Result<(), Error> {
+        let count = requests.len();
+        self.send(requests).await?;
+        for _ in 0..count {
+            self.wait_for(|stanza| matches!(stanza.kind, StanzaType::Iq(IqType::Result | IqType::Error))).await?;
+        }
+        Ok(())
+    }
+
+    /// Joins a room, and waits for its subject or an error.
+    pub async fn join(&mut self, room: &str) -> Result<(), Error> {
+        self.send(vec![stanzas::join(room, &self.nick())]).await?;
+        let is_from_room = |stanza: &Envelope| stanza.from.as_ref().is_some_and(|from| from.bare_str() == room);
+        self.wait_for(|stanza| is_from_room(stanza) && (stanza.flags.has(Flags::SUBJECT) || stanza.kind.is_error()))
+            .await
+    }
+
+    /// Creates a persistent room, and stays in it.
+    pub async fn create_room(&mut self, room: &str) -> Result<(), Error> {
+        self.send(vec![stanzas::join(room, &self.nick())]).await?;
+        self.request(vec![stanzas::configure(room)]).await
+    }
+
+    /// Answers incoming stanzas and sends those from `outbox`, until that channel is closed. Logs in again if the session is lost.
+    pub(super) async fn stay_online(mut self, mut outbox: mpsc::Receiver<Vec<String>>) -> Result<(), Error> {
+        loop {
+            let outcome = tokio::select! {
+                input = self.0.read() => self.handle(input).await.map(drop),
+                stanzas = outbox.recv() => match stanzas {
+                    Some(stanzas) => self.0.send(stanzas, true).await,
+                    None => return self.log_out().await,
+                },
+            };
+            if let Err(error) = outcome {
+                let (population, number) = (self.0.population.clone(), self.0.number);
+                back_off(&population, number, 1, error).await?;
+                self = Self::log_in(&population, number).await?;
+            }
+        }
+    }
+
+    pub async fn log_out(self) -> Result<(), Error> {
+        self.0.close().await
+    }
+
+    fn nick(&self) -> String {
+        format!("phone{}", self.0.number)
+    }
+
+    async fn wait_for(&mut self, is_awaited: impl Fn(&Envelope) -> bool) -> Result<(), Error> {
+        loop {
+            let input = timeout(ANSWER_TIMEOUT, self.0.read()).await.map_err(|_| Error::TimedOut("an answer"))?;
+            if self.handle(input).await?.is_some_and(|stanza| is_awaited(&stanza)) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Counts and answers an incoming stanza, and returns it.
+    async fn handle(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
+        let Some(stanza) = self.0.process(input).await? else { return Ok(None) };
+        let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|it| &*it.namespace == namespace);
+        let counter = match stanza.kind {
+            kind if kind.is_error() => "refused",
+            StanzaType::Presence(_) => "presences",
+            StanzaType::Iq(IqType::Get | IqType::Set) => {
+                let payload = if has_payload(ns::DISCO_INFO) { stanzas::own_info() } else { String::new() };
+                let to = stanza.from.as_ref().map_or_else(String::new, |from| format!(" to='{from}'"));
+                let id = stanza.id.as_deref().unwrap_or_default();
+                self.send(vec![format!("<iq type='result' id='{id}'{to}>{payload}</iq>")]).await?;
+                "requests"
+            }
+            StanzaType::Message(_) if stanza.flags.has(Flags::BODY) => {
+                self.confirm_message(&stanza).await?;
+                "messages"
+            }
+            StanzaType::Message(_) if stanza.flags.has(Flags::MARKER) => "markers",
+            StanzaType::Message(_) if has_payload(ns::PUBSUB_EVENT) => "notifications",
+            _ => "other",
+        };
+        self.0.population.count(counter);
+        Ok(Some(stanza))
+    }
+
+    /// Records a message's latency, and sends a receipt and a read marker if it asks for a receipt.
+    async fn confirm_message(&mut self, message: &Envelope) -> Result<(), Error> {
+        let due_us = message.id.as_deref().and_then(|id| id.parse().ok());
+        let (Some(from), Some(due_us)) = (&message.from, due_us) else { return Ok(()) };
+        let (recorder, latency_us) = (&self.0.population.recorder, stanzas::wall_clock_us().saturating_sub(due_us));
+        let now_us = recorder.now_us();
+        recorder.record_named("message", now_us, now_us.checked_sub(latency_us));
+        if message.flags.has(Flags::RECEIPT) {
+            for confirmation in stanzas::confirmations(from.as_str(), due_us) {
+                self.send(vec![confirmation]).await?;
+            }
+        }
+        Ok(())
+    }
+}

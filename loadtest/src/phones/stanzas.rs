@@ -1,0 +1,153 @@
+//! The stanzas and payloads that a simulated phone sends.
+
+use std::sync::LazyLock;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use vesta_xmpp::ns;
+use vesta_xmpp::sasl::{Hash, encode_base64};
+
+/// The personal nodes that each phone publishes, and whose notifications it asks for, with their payloads.
+const NODES: [(&str, &str); 3] = [
+    (
+        "eu.siacs.conversations.axolotl.devicelist",
+        "<list xmlns='eu.siacs.conversations.axolotl'><device id='31415926'/></list>",
+    ),
+    ("http://jabber.org/protocol/nick", "<nick xmlns='http://jabber.org/protocol/nick'>Load test</nick>"),
+    (
+        "urn:xmpp:avatar:metadata",
+        "<metadata xmlns='urn:xmpp:avatar:metadata'>\
+         <info bytes='8192' id='0123456789abcdef0123456789abcdef01234567' type='image/jpeg'/></metadata>",
+    ),
+];
+const BOOKMARKS: &str = "urn:xmpp:bookmarks:1";
+const CAPS_NODE: &str = "urn:vesta:loadtest";
+const BODY_BYTES: usize = 120;
+
+fn features() -> Vec<String> {
+    let mut features = Vec::from(NODES.map(|(node, _)| format!("{node}+notify")));
+    features.extend([ns::DISCO_INFO, ns::RECEIPTS].map(String::from));
+    features.sort();
+    features
+}
+
+/// The verification string of the phone's capabilities (XEP-0115 §5.1).
+static CAPS_HASH: LazyLock<String> =
+    LazyLock::new(|| encode_base64(&Hash::Sha1.of(format!("client/phone//<{}<", features().join("<")).as_bytes())));
+
+fn caps() -> String {
+    format!("<c xmlns='{}' hash='sha-1' node='{CAPS_NODE}' ver='{}'/>", ns::CAPS, *CAPS_HASH)
+}
+
+/// The phone's answer to a disco#info query.
+pub fn own_info() -> String {
+    let features: String = features().iter().map(|feature| format!("<feature var='{feature}'/>")).collect();
+    format!(
+        "<query xmlns='{}' node='{CAPS_NODE}#{}'><identity category='client' type='phone'/>{features}</query>",
+        ns::DISCO_INFO,
+        *CAPS_HASH
+    )
+}
+
+/// An IQ request. An empty `to` addresses the own account.
+fn iq(kind: &str, to: &str, id: &str, payload: &str) -> String {
+    let to = if to.is_empty() { String::new() } else { format!(" to='{to}'") };
+    format!("<iq type='{kind}' id='{id}'{to}>{payload}</iq>")
+}
+
+pub fn query(to: &str, namespace: &str) -> String {
+    iq("get", to, namespace, &format!("<query xmlns='{namespace}'/>"))
+}
+
+/// Asks an archive for its newest messages.
+pub fn last_page(to: &str) -> String {
+    iq(
+        "set",
+        to,
+        "page",
+        &format!("<query xmlns='{}'><set xmlns='{}'><max>5</max><before/></set></query>", ns::ARCHIVE, ns::RSM),
+    )
+}
+
+/// The requests that a phone sends together, before its initial presence.
+pub fn first_requests(domain: &str) -> Vec<String> {
+    vec![
+        query(domain, ns::DISCO_INFO),
+        query(domain, ns::DISCO_ITEMS),
+        query("", ns::ROSTER),
+        iq("set", "", "carbons", &format!("<enable xmlns='{}'/>", ns::CARBONS)),
+        iq("get", "", "blocked", "<blocklist xmlns='urn:xmpp:blocking'/>"),
+        iq("get", "", "bookmarks", &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS}'/></pubsub>", ns::PUBSUB)),
+        last_page(""),
+    ]
+}
+
+pub fn initial_presence() -> String {
+    format!("<presence>{}</presence>", caps())
+}
+
+pub fn join(room: &str, nick: &str) -> String {
+    format!("<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>", ns::MUC, caps())
+}
+
+/// Makes a room persistent and hidden.
+pub fn configure(room: &str) -> String {
+    let fields = [
+        ("FORM_TYPE", ns::MUC_CONFIGURATION_FORM),
+        ("muc#roomconfig_persistentroom", "1"),
+        ("muc#roomconfig_publicroom", "0"),
+    ];
+    let fields = fields.map(|(name, value)| format!("<field var='{name}'><value>{value}</value></field>")).concat();
+    iq(
+        "set",
+        room,
+        "configure",
+        &format!("<query xmlns='{}'><x xmlns='{}' type='submit'>{fields}</x></query>", ns::MUC_OWNER, ns::DATA_FORMS),
+    )
+}
+
+/// Each personal node with its `<item/>`, including a bookmark for `room`.
+pub fn personal_items(room: &str) -> Vec<(&'static str, String)> {
+    let mut items = Vec::from(NODES.map(|(node, payload)| (node, format!("<item id='current'>{payload}</item>"))));
+    items.push((BOOKMARKS, format!("<item id='{room}'><conference xmlns='{BOOKMARKS}' autojoin='true'/></item>")));
+    items
+}
+
+pub fn publish(node: &str, item: &str) -> String {
+    iq("set", "", node, &format!("<pubsub xmlns='{}'><publish node='{node}'>{item}</publish></pubsub>", ns::PUBSUB))
+}
+
+/// Microseconds since 1970. Messages carry this time, because their recipient may be in another process.
+#[allow(clippy::disallowed_methods, reason = "processes share no monotonic clock")]
+pub fn wall_clock_us() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_micros() as u64)
+}
+
+/// A message whose id is the time at which it was due.
+fn message(kind: &str, to: &str, due_us: u64, extra: &str) -> String {
+    let (body, origin) = ("a".repeat(BODY_BYTES), ns::STANZA_ID);
+    format!(
+        "<message type='{kind}' to='{to}' id='{due_us}'><body>{body}</body><origin-id xmlns='{origin}' id='{due_us}'/>{extra}</message>"
+    )
+}
+
+pub fn room_message(room: &str, due_us: u64) -> String {
+    message("groupchat", room, due_us, "")
+}
+
+/// The sender's half of a conversation turn: a chat state, and a message that asks for a receipt.
+pub fn turn(to: &str, due_us: u64) -> Vec<String> {
+    vec![
+        format!("<message type='chat' to='{to}'><composing xmlns='{}'/></message>", ns::CHAT_STATES),
+        message("chat", to, due_us, &format!("<request xmlns='{}'/>", ns::RECEIPTS)),
+    ]
+}
+
+/// The recipient's half: a receipt and a read marker, which are both archived.
+pub fn confirmations(to: &str, id: u64) -> [String; 2] {
+    [("received", ns::RECEIPTS), ("displayed", ns::MARKERS)].map(|(name, namespace)| {
+        format!(
+            "<message type='chat' to='{to}'><{name} xmlns='{namespace}' id='{id}'/><store xmlns='{}'/></message>",
+            ns::HINTS
+        )
+    })
+}
