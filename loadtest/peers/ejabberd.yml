@@ -54,6 +54,10 @@ modules:
     host: rooms.localhost
     access: everybody
     access_create: everybody
+    max_users: 20000
+    default_room_options:
+      max_users: 20000
+      mam: true
   mod_offline:
     access_max_user_messages: max_user_offline_messages
   mod_ping: {}

@@ -8,6 +8,7 @@
 //! | [`login`] | cheap stream negotiation |
 //! | [`account`] | the file of accounts, with precomputed keys |
 //! | [`contacts`] | users with rosters |
+//! | [`phones`] | simulated phones |
 //! | [`stream_management`] | stream management (XEP-0198) |
 //! | [`probe`] | messages that carry a number and a timestamp, detected in raw bytes |
 //! | [`pair`] | two connections, one of which writes probes to the other |
@@ -15,7 +16,7 @@
 //! | [`order`] | lost, duplicated and reordered messages |
 //! | [`recorder`], [`tally`] | counts and timings, per process and combined |
 //! | [`random`] | reproducible randomness |
-//! | [`process`], [`disks`] | resource usage: CPU, memory, context switches and disk writes |
+//! | [`process`], [`disks`], [`statements`] | resource usage: CPU, memory, context switches, disk writes and SQL statements |
 //! | [`report`], [`run_metadata`] | human- and machine-readable results, and the conditions of the run |
 //! | [`progress`] | a run's progress |
 //! | [`for_each`] | bounded concurrency |
@@ -34,6 +35,7 @@ mod login;
 mod order;
 mod page;
 mod pair;
+mod phones;
 mod probe;
 mod process;
 mod progress;
@@ -44,6 +46,7 @@ mod report;
 mod run_metadata;
 mod runs;
 mod schedule;
+mod statements;
 mod stream_management;
 mod tally;
 mod target;

@@ -2,6 +2,7 @@
 //! worker processes.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::ops::AddAssign;
 use std::path::Path;
 
@@ -19,6 +20,9 @@ pub struct Processes {
     /// figures are sums.
     #[arg(long = "pid", value_name = "PID")]
     pids: Vec<u32>,
+    /// The `administration.http` address of a Vesta router or single process, to count its SQL statements. May be given several times.
+    #[arg(long, value_name = "ADDRESS")]
+    metrics: Vec<SocketAddr>,
 }
 
 /// The total resource usage of the processes since they started.
@@ -30,6 +34,8 @@ pub struct Usage {
     pub system_s: f64,
     /// Context switches.
     pub context_switches: u64,
+    /// SQL statements, or 0 without `--metrics`.
+    pub statements: u64,
 }
 
 impl Usage {
@@ -45,6 +51,7 @@ impl Usage {
             user_s: self.user_s - earlier.user_s,
             system_s: self.system_s - earlier.system_s,
             context_switches: self.context_switches.saturating_sub(earlier.context_switches),
+            statements: self.statements.saturating_sub(earlier.statements),
         }
     }
 }
@@ -54,13 +61,14 @@ impl AddAssign for Usage {
         self.user_s += other.user_s;
         self.system_s += other.system_s;
         self.context_switches += other.context_switches;
+        self.statements += other.statements;
     }
 }
 
 impl Processes {
     /// This process and its descendants.
     pub fn current() -> Self {
-        Self { pids: vec![std::process::id()] }
+        Self { pids: vec![std::process::id()], ..Self::default() }
     }
 
     /// The number of listed processes, excluding descendants.
@@ -74,6 +82,9 @@ impl Processes {
     /// A listed process has exited or cannot be inspected.
     pub fn usage(&self) -> Result<Usage, Error> {
         let mut sum = Usage::default();
+        for address in &self.metrics {
+            sum.statements += crate::statements::count(*address).map_err(Error::system("the server's metrics"))?;
+        }
         for pid in self.process_tree() {
             // A descendant may exit during the scan. Its usage then counts toward its parent's.
             match usage(pid) {
@@ -128,6 +139,7 @@ fn usage(pid: u32) -> Result<Usage, Error> {
         user_s: seconds(11) + seconds(13),
         system_s: seconds(12) + seconds(14),
         context_switches: context_switches(pid)?,
+        statements: 0,
     })
 }
 
@@ -164,7 +176,7 @@ mod tests {
     fn usage_is_read_for_a_live_process_and_fails_for_a_missing_one() {
         assert!(Processes::current().memory_bytes().expect("/proc is readable") > 100 * 1024);
         assert!(Processes::current().usage().expect("/proc is readable").context_switches > 0);
-        assert!(Processes { pids: vec![u32::MAX] }.usage().is_err());
+        assert!(Processes { pids: vec![u32::MAX], ..Processes::default() }.usage().is_err());
     }
 
     #[test]
@@ -172,7 +184,7 @@ mod tests {
         let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("sleep is installed");
         let own = Processes::current();
         assert!(own.process_tree().contains(&child.id()));
-        let both = Processes { pids: vec![std::process::id(), child.id()] };
+        let both = Processes { pids: vec![std::process::id(), child.id()], ..Processes::default() };
         assert_eq!(both.process_tree(), own.process_tree());
         child.kill().expect("the child is running");
         child.wait().expect("the child has exited");

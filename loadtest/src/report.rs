@@ -39,7 +39,8 @@ impl Report {
     pub fn with_cost(self, events: &'static str, count: u64, cost: &ResourceCost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;
         let seconds = cost.elapsed.as_secs_f64();
-        self.with(events, count)
+        let report = self
+            .with(events, count)
             .with_number("seconds", seconds)
             .with_number(&format!("{events}_per_second"), count as f64 / seconds)
             .with_number("server_cpu_seconds_per_100_000", per_100_000(cost.server.cpu_s()))
@@ -47,7 +48,11 @@ impl Report {
             .with_number("server_system_seconds_per_100_000", per_100_000(cost.server.system_s))
             .with_number("server_context_switches_per_event", cost.server.context_switches as f64 / count.max(1) as f64)
             .with_number("disk_written_bytes_per_event", cost.disk_written_bytes as f64 / count.max(1) as f64)
-            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.generator.cpu_s()))
+            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.generator.cpu_s()));
+        match cost.server.statements {
+            0 => report,
+            statements => report.with_number("statements_per_event", statements as f64 / count.max(1) as f64),
+        }
     }
 
     /// Adds latency percentiles and their histogram: pairs of an upper bound in milliseconds and a count.

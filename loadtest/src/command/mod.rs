@@ -4,11 +4,16 @@ mod accounts;
 mod archive;
 mod audience;
 mod chat;
+mod day;
+mod export_phones;
 mod federation;
+mod hall;
 mod idle;
 mod login;
 mod mixed;
+mod morning;
 mod offline;
+mod populate;
 mod presence;
 mod pubsub;
 mod relay;
@@ -44,6 +49,16 @@ pub struct Command {
 enum Task {
     /// Creates accounts by in-band registration (XEP-0077), and writes the file that the other scenarios read.
     Accounts(ScenarioCommand<accounts::Accounts>),
+    /// Gives accounts the contacts, personal nodes and rooms that `morning` and `day` need.
+    Populate(ScenarioCommand<populate::Populate>),
+    /// Writes accounts with contacts and personal nodes as a file that a server can import (XEP-0227).
+    ExportPhones(export_phones::ExportPhones),
+    /// Logs everybody in as a phone does: roster, archive, presence, last items and rooms.
+    Morning(ScenarioCommand<morning::Morning>),
+    /// Has phones converse: a chat state, a message, a receipt and a read marker per turn.
+    Day(ScenarioCommand<day::Day>),
+    /// Has phones join one large room, and sends messages to it.
+    Hall(ScenarioCommand<hall::Hall>),
     /// Holds idle sessions, and measures their memory and CPU use.
     Idle(ScenarioCommand<idle::Idle>),
     /// Sends messages between pairs: as fast as they arrive (closed loop), or at a fixed rate (open loop).
@@ -130,6 +145,11 @@ impl Command {
     pub fn run(self) -> Result<Option<Report>, Error> {
         match self.task {
             Task::Accounts(it) => it.run(),
+            Task::Populate(it) => it.run(),
+            Task::ExportPhones(it) => it.run().map(|()| None),
+            Task::Morning(it) => it.run(),
+            Task::Day(it) => it.run(),
+            Task::Hall(it) => it.run(),
             Task::Idle(it) => it.run(),
             Task::Chat(it) => it.run(),
             Task::Federation(it) => it.run(),

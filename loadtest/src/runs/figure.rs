@@ -6,7 +6,7 @@ use serde_json::Value;
 pub const CPU: &str = "server_cpu_seconds_per_100_000";
 
 /// The headline figures, each with its short title for a narrow table.
-const HEADLINE_FIGURES: [(&str, &str); 14] = [
+const HEADLINE_FIGURES: [(&str, &str); 18] = [
     (CPU, "CPU s per 100,000"),
     ("own_cpu_seconds_per_100_000", "of the load"),
     ("server_context_switches_per_event", "switches each"),
@@ -18,6 +18,10 @@ const HEADLINE_FIGURES: [(&str, &str); 14] = [
     ("start_p50_ms", "p50 ms at the start"),
     ("middle_p50_ms", "p50 ms in the middle"),
     ("end_p50_ms", "p50 ms at the end"),
+    ("message_p50_ms", "p50 ms of messages"),
+    ("message_p99_ms", "p99 ms of messages"),
+    ("join_cpu_ms", "CPU ms per join"),
+    ("statements_per_event", "SQL statements each"),
     ("bytes_per_session", "bytes per session"),
     ("idle_cpu_percent", "idle CPU %"),
     ("lost", "lost"),

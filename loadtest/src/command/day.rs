@@ -1,0 +1,79 @@
+//! The `day` command: phones that are online converse with their contacts. A turn is a chat state, a message, a receipt and a read marker.
+
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+use clap::Args;
+
+use super::CommonArguments;
+use crate::error::Error;
+use crate::phones::{Fleet, Population, PopulationArguments, stanzas, with_phone_figures};
+use crate::process::Processes;
+use crate::random::Random;
+use crate::report::Report;
+use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
+
+/// Arguments of the `day` command.
+#[derive(Debug, Args)]
+pub struct Day {
+    #[command(flatten)]
+    common: CommonArguments,
+    #[command(flatten)]
+    size: PopulationArguments,
+    /// Concurrent logins per process.
+    #[arg(long, default_value_t = 20, value_name = "N")]
+    at_once: usize,
+    /// Turns per second, over all processes.
+    #[arg(long, default_value = "200")]
+    rate: NonZeroU32,
+    /// Duration of the measurement.
+    #[arg(long, default_value_t = 10)]
+    seconds: u32,
+}
+
+impl Scenario for Day {
+    const NAME: &'static str = "day";
+
+    fn processes(&self) -> &Processes {
+        &self.common.processes
+    }
+
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(self.size.users));
+        if numbers.is_empty() || self.size.contacts == 0 {
+            return Err(Error::Usage("each process needs a user, and each user needs contacts".into()));
+        }
+        fleet.log_in(numbers.clone(), self.at_once).await?;
+        worker.wait_at(Barrier::Connected).await?;
+        population.settle().await;
+        population.begin();
+        worker.wait_at(Barrier::Begin).await?;
+        let turns = worker.share.count(self.rate.get().saturating_mul(self.seconds).into()) as u32;
+        let mut random = Random::new(1, numbers.start as u64);
+        let next_turn = |due_us| {
+            let sender = numbers.start + random.below(numbers.len());
+            let contact = self.size.contacts_of(sender).nth(random.below(self.size.contacts)).unwrap_or(sender);
+            (sender, stanzas::turn(&population.jid(contact), due_us))
+        };
+        fleet.send_paced(turns, Duration::from_secs(self.seconds.into()) / turns.max(1), next_turn).await;
+        worker.wait_at(Barrier::Connected).await?;
+        population.settle().await;
+        worker.wait_at(Barrier::End).await?;
+        let tally = population.take_tally();
+        fleet.log_out().await?;
+        Ok(tally)
+    }
+
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
+        let report = Report::new(Self::NAME)
+            .with("security", self.common.target.security_name())
+            .with("users", self.size.users)
+            .with("contacts", self.size.contacts)
+            .with("rate", self.rate.get())
+            .with_cost("turns", run.tally.count("markers"), &run.cost())
+            .with("lost", run.tally.count("sent").saturating_sub(run.tally.count("markers")));
+        Ok(with_phone_figures(report, run))
+    }
+}

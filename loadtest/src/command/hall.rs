@@ -1,0 +1,100 @@
+//! The `hall` command: phones join one large room, and then some of them send a message each.
+
+use std::num::{NonZeroU32, NonZeroUsize};
+use std::time::Duration;
+
+use clap::Args;
+
+use super::CommonArguments;
+use crate::error::Error;
+use crate::phones::{Fleet, Phone, Population, PopulationArguments, stanzas, with_phone_figures};
+use crate::process::Processes;
+use crate::report::Report;
+use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
+
+/// Arguments of the `hall` command.
+#[derive(Debug, Args)]
+pub struct Hall {
+    #[command(flatten)]
+    common: CommonArguments,
+    /// Concurrent logins per process.
+    #[arg(long, default_value_t = 20, value_name = "N")]
+    at_once: usize,
+    /// Phones in the room.
+    #[arg(long, default_value = "1000")]
+    occupants: NonZeroUsize,
+    /// Messages to the room.
+    #[arg(long, default_value_t = 100)]
+    messages: u32,
+    /// Messages per second.
+    #[arg(long, default_value = "5")]
+    rate: NonZeroU32,
+    /// The subdomain of the room service.
+    #[arg(long, default_value = "rooms", value_name = "SUBDOMAIN")]
+    room_service: String,
+    /// Leaves the sessions to time out, which saves time if the server is stopped next.
+    #[arg(long)]
+    no_logout: bool,
+}
+
+impl Scenario for Hall {
+    const NAME: &'static str = "hall";
+
+    fn processes(&self) -> &Processes {
+        &self.common.processes
+    }
+
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let size =
+            PopulationArguments { users: self.occupants.get(), contacts: 0, room_service: self.room_service.clone() };
+        let population = Population::new(&size, self.common.load()?, self.common.mechanism)?;
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(size.users));
+        let room = format!("hall@{}.{}", self.room_service, population.target.domain());
+        if numbers.contains(&0) {
+            let mut owner = Phone::connect(&population, 0).await?;
+            owner.create_room(&room).await?;
+            owner.log_out().await?;
+        }
+        population.begin();
+        worker.wait_at(Barrier::Start).await?;
+        let join = async |number| {
+            let mut phone = Phone::connect(&population, number).await?;
+            phone.join(&room).await.map(|()| phone)
+        };
+        fleet.start(numbers.clone(), self.at_once, join).await?;
+        worker.wait_at(Barrier::Connected).await?;
+        population.settle().await;
+        worker.wait_at(Barrier::Settled).await?;
+        worker.wait_at(Barrier::Begin).await?;
+        if numbers.contains(&0) {
+            let mut speakers = numbers.cycle();
+            let next_message = |due_us| (speakers.next().unwrap_or(0), vec![stanzas::room_message(&room, due_us)]);
+            fleet.send_paced(self.messages, Duration::from_secs(1) / self.rate.get(), next_message).await;
+        }
+        worker.wait_at(Barrier::Connected).await?;
+        population.settle().await;
+        worker.wait_at(Barrier::End).await?;
+        let tally = population.take_tally();
+        if !self.no_logout {
+            fleet.log_out().await?;
+        }
+        Ok(tally)
+    }
+
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
+        let (occupants, deliveries) = (self.occupants.get() as u64, run.tally.count("messages"));
+        let joins = run.cost_between(Barrier::Start, Barrier::Settled);
+        let growth = run.memory_bytes(Barrier::Settled).saturating_sub(run.memory_bytes(Barrier::Start));
+        let report = Report::new(Self::NAME)
+            .with("security", self.common.target.security_name())
+            .with("occupants", occupants)
+            .with("rate", self.rate.get())
+            .with_cost("deliveries", deliveries, &run.cost())
+            .with_number("join_cpu_ms", joins.server.cpu_s() * 1000.0 / occupants as f64)
+            .with_number("join_p50_ms", run.tally.latencies.percentile_ms(50.0))
+            .with("bytes_per_session", growth / occupants)
+            .with("lost", (run.tally.count("sent") * occupants).saturating_sub(deliveries));
+        Ok(with_phone_figures(report, run))
+    }
+}

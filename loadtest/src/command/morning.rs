@@ -1,0 +1,92 @@
+//! The `morning` command: everybody logs in as a phone does. Each fetches its roster, block list, bookmarks and archive, asks for its
+//! contacts' presence and last items, and joins three rooms.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::CommonArguments;
+use crate::error::Error;
+use crate::phones::{Fleet, Population, PopulationArguments, stanzas, with_phone_figures};
+use crate::process::Processes;
+use crate::random::Random;
+use crate::report::Report;
+use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
+
+/// The time between two conversation turns of one process's bystanders.
+const BYSTANDER_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Arguments of the `morning` command.
+#[derive(Debug, Args)]
+pub struct Morning {
+    #[command(flatten)]
+    common: CommonArguments,
+    #[command(flatten)]
+    size: PopulationArguments,
+    /// Concurrent logins per process.
+    #[arg(long, default_value_t = 20, value_name = "N")]
+    at_once: usize,
+    /// Phones per process that are online before, and chat with each other throughout. Their latency is reported as `message_…`.
+    #[arg(long, default_value_t = 0, value_name = "N")]
+    bystanders: usize,
+    /// Leaves the sessions to time out, which saves time if the server is stopped next.
+    #[arg(long)]
+    no_logout: bool,
+}
+
+impl Scenario for Morning {
+    const NAME: &'static str = "morning";
+
+    fn processes(&self) -> &Processes {
+        &self.common.processes
+    }
+
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(self.size.users));
+        if self.bystanders == 1 || self.bystanders >= numbers.len() {
+            return Err(Error::Usage(
+                "--bystanders must be 0, or at least 2 and fewer than the users of one process".into(),
+            ));
+        }
+        worker.wait_at(Barrier::Start).await?;
+        fleet.log_in(numbers.start..numbers.start + self.bystanders, self.at_once).await?;
+        population.settle().await;
+        population.begin();
+        worker.wait_at(Barrier::Begin).await?;
+        let mut random = Random::new(1, numbers.start as u64);
+        let chat = fleet.send_paced(u32::MAX, BYSTANDER_INTERVAL, |due_us| {
+            let sender = numbers.start + random.below(self.bystanders - 1);
+            (sender, stanzas::turn(&population.jid(sender + 1), due_us))
+        });
+        tokio::select! {
+            outcome = fleet.log_in(numbers.start + self.bystanders..numbers.end, self.at_once) => outcome?,
+            () = chat, if self.bystanders > 0 => {}
+        }
+        worker.wait_at(Barrier::Connected).await?;
+        population.settle().await;
+        worker.wait_at(Barrier::End).await?;
+        let tally = population.take_tally();
+        worker.wait_at(Barrier::Settled).await?;
+        if !self.no_logout {
+            fleet.log_out().await?;
+        }
+        Ok(tally)
+    }
+
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
+        let growth = run.memory_bytes(Barrier::Settled).saturating_sub(run.memory_bytes(Barrier::Start));
+        let report = Report::new(Self::NAME)
+            .with("security", self.common.target.security_name())
+            .with("users", self.size.users)
+            .with("contacts", self.size.contacts)
+            .with("at_once", self.at_once)
+            .with_cost("logins", run.tally.events(), &run.cost())
+            .with_latencies(&run.tally.latencies)
+            .with_timeline(&run.tally)
+            .with("bytes_per_session", growth / self.size.users as u64)
+            .with("lost", run.tally.count("sent").saturating_sub(run.tally.count("markers")));
+        Ok(with_phone_figures(report, run))
+    }
+}

@@ -1,0 +1,77 @@
+//! The `populate` command: gives accounts the contacts, personal nodes and rooms that `morning` and `day` need.
+
+use clap::Args;
+
+use super::CommonArguments;
+use crate::error::Error;
+use crate::for_each::for_each;
+use crate::phones::{Phone, Population, PopulationArguments, stanzas};
+use crate::process::Processes;
+use crate::report::Report;
+use crate::tally::Tally;
+use crate::workers::{Barrier, RunResults, Scenario, Worker};
+
+/// Arguments of the `populate` command.
+#[derive(Debug, Args)]
+pub struct Populate {
+    #[command(flatten)]
+    common: CommonArguments,
+    #[command(flatten)]
+    size: PopulationArguments,
+    /// Concurrent logins per process.
+    #[arg(long, default_value_t = 20, value_name = "N")]
+    at_once: usize,
+    /// Creates only the rooms, because the server has imported the file from `export-phones`.
+    #[arg(long)]
+    rooms_only: bool,
+}
+
+impl Scenario for Populate {
+    const NAME: &'static str = "populate";
+
+    fn processes(&self) -> &Processes {
+        &self.common.processes
+    }
+
+    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
+        let (numbers, progress, domain) =
+            (worker.share.range(self.size.users), worker.progress.clone(), population.target.domain());
+        // All requests are stored before the first is approved.
+        for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
+            let send_to_contacts = async |number| {
+                let mut phone = Phone::connect(&population, number).await?;
+                let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
+                phone.send(self.size.contacts_of(number).map(presence).collect()).await?;
+                let items = stanzas::personal_items(&self.size.rooms_of(number, domain)[0].0);
+                phone.request(items.iter().map(|(node, item)| stanzas::publish(node, item)).collect()).await?;
+                phone.log_out().await
+            };
+            progress.begin_stage("making contacts", numbers.len() as u64);
+            for_each(numbers.clone(), self.at_once, &progress, send_to_contacts).await?;
+            population.settle().await;
+            worker.wait_at(Barrier::Connected).await?;
+        }
+        let own_rooms = |number| self.size.rooms_of(number, domain).into_iter().filter(|(_, creates)| *creates);
+        let creators: Vec<_> = numbers.filter(|number| own_rooms(*number).next().is_some()).collect();
+        let create_rooms = async |number| {
+            let mut phone = Phone::connect(&population, number).await?;
+            for (room, _) in own_rooms(number) {
+                phone.create_room(&room).await?;
+            }
+            phone.log_out().await
+        };
+        progress.begin_stage("making rooms", creators.len() as u64);
+        for_each(creators, self.at_once, &progress, create_rooms).await?;
+        Ok(population.take_tally())
+    }
+
+    fn report(&self, run: &RunResults) -> Result<Report, Error> {
+        match run.tally.count("refused") {
+            0 => Ok(Report::new(Self::NAME).with("users", self.size.users).with("contacts", self.size.contacts)),
+            refused => Err(Error::Usage(format!(
+                "the server refused {refused} requests; check --room-service and the server's limits"
+            ))),
+        }
+    }
+}

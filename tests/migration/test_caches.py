@@ -1,0 +1,76 @@
+"""The routers' caches: what they save a phone's login, and that changes made beside a running server are seen."""
+
+import json
+from pathlib import Path
+
+import pytest
+from administration import sql, until
+from installation import BINARY, Vesta, free_port, new_database, run
+
+from xmpp import PUBSUB
+
+GENERATOR = Path(BINARY).with_name("vesta-loadtest")
+
+
+def import_user(vesta, name):
+    """Imports a user whose presence Romeo may see."""
+    path = vesta.directory / f"{name}.xml"
+    path.write_text(
+        f"<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'><user name='{name}' password='a long password'>"
+        "<query xmlns='jabber:iq:roster'><item jid='romeo@localhost' subscription='both'/></query>"
+        f"<pubsub xmlns='{PUBSUB}'><items node='urn:x:mood'><item id='now'><mood xmlns='urn:x:mood'/></item></items></pubsub>"
+        "</user></host></server-data>"
+    )
+    assert vesta.load("xep0227", path).count("imported", "accounts") == 1
+
+
+def sees_juliets_mood(romeo):
+    return romeo.items("urn:x:mood", "juliet@localhost").get("type") == "result"
+
+
+def test_account_that_was_missing_is_seen_as_soon_as_it_is_imported(either):
+    import_user(either, "romeo")
+    with either:
+        romeo = either.log_in("romeo", "a long password")
+        assert not sees_juliets_mood(romeo)
+        import_user(either, "juliet")
+        assert sees_juliets_mood(romeo)
+
+
+@pytest.mark.parametrize("cause", ["command", "import"])
+def test_offline_account_is_cached_until_the_cache_is_cleared(vesta, cause):
+    for name in ("romeo", "juliet"):
+        import_user(vesta, name)
+    with vesta:
+        romeo = vesta.log_in("romeo", "a long password")
+        assert sees_juliets_mood(romeo)
+        sql(vesta, "DELETE FROM roster_items")
+        assert sees_juliets_mood(romeo)
+        if cause == "command":
+            vesta.ctl("cluster", "clear-cache")
+        else:
+            import_user(vesta, "nurse")
+        until(lambda: not sees_juliets_mood(romeo))
+
+
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_phones_get_all_last_items_with_few_statements(tmp_path, database):
+    vesta = Vesta(tmp_path / "vesta", new_database() if database == "postgres" else None)
+    metrics = f"127.0.0.1:{free_port()}"
+    vesta.config.write_text(vesta.config.read_text().replace('"127.0.0.1:0"', f'"{metrics}"'))
+    phones = ["--users", "60", "--contacts", "50", "--accounts", tmp_path / "accounts.tsv"]
+    run(GENERATOR, "export-phones", *phones, "--out", tmp_path / "phones.xml")
+    vesta.load("xep0227", tmp_path / "phones.xml")
+
+    def generate(*arguments):
+        output = run(GENERATOR, *arguments, *phones, "--server", f"127.0.0.1:{vesta.port}", "--metrics", metrics)
+        return json.loads(next(line for line in output.splitlines() if line.startswith("{")))
+
+    with vesta:
+        generate("populate", "--rooms-only")
+        for statements in (25, 15):
+            morning = generate("morning")
+            assert (morning["notifications"], morning["refused"]) == (60 * 51 * 3, 0)
+            assert morning["statements_per_event"] <= statements
+        day = generate("day", "--rate", "20", "--seconds", "1")
+        assert (day["sent"], day["refused"]) == (20, 0)
