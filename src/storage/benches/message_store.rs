@@ -2,9 +2,9 @@
 //! pruned entry.
 //!
 //! ```text
-//! cargo bench -p vesta-storage --bench log -- append sqlite 200000 512 1000
-//! cargo bench -p vesta-storage --bench log -- append $(tests/postgres start) 200000 512 1000
-//! cargo bench -p vesta-storage --bench log -- pages sqlite 1000000
+//! cargo bench -p vesta-storage --bench message_store -- append sqlite 200000 512 1000
+//! cargo bench -p vesta-storage --bench message_store -- append $(tests/postgres start) 200000 512 1000
+//! cargo bench -p vesta-storage --bench message_store -- pages sqlite 1000000
 //! ```
 //!
 //! `append` takes the number of rows, the number of messages in flight, the number of accounts, and an optional rate in messages per
