@@ -9,9 +9,10 @@ use super::test_message::TestMessage;
 pub struct History(pub BTreeMap<u32, Account>);
 
 impl History {
-    /// The history of a room from one occupant's view. The ledger treats the room as an account that all occupants write to.
-    /// `sender_events` has all occupants' events, of which only those about their own messages are used. `occupant_events` has this
-    /// occupant's events in the room.
+    /// Builds the history for checking which messages one occupant received in `room`. The room is modelled as the recipient account.
+    ///
+    /// `sender_events` holds the events of all occupants. Only `Sent`, `Acked` and `Bounced` events for messages to `room` are used.
+    /// `occupant_events` holds the events that the checked occupant recorded in the room.
     pub fn for_room(
         room: u32,
         sender_events: impl IntoIterator<Item = Event>,

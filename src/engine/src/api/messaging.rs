@@ -43,8 +43,8 @@ impl Context<'_> {
         is_unfiltered || self.account.rules_allow(Direction::Outbound, &stanza.clone().with_to(to.clone()))
     }
 
-    /// Sends a state update without `to` to many addresses, at the cost of one frame per shard and per connection manager. Local
-    /// accounts without a session are skipped, and so are addresses that the account's filters stop.
+    /// Sends `stanza`, a state update that has no `to` attribute, to each address in `to`. Uses one frame per shard and per connection
+    /// manager. Skips local accounts that have no session, and recipients that the sending account's filters block.
     pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
         let allowed = to.iter().filter(|to| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some());
         let (full, bare): (Vec<Jid>, Vec<Jid>) = allowed.cloned().partition(Jid::is_full);

@@ -130,7 +130,7 @@ impl Engine {
                         handler.answer(&mut context, &IqRequest { stanza: &request, from, scope: Scope::Server }).await
                     }
                     _ => Err(StanzaError::new(Condition::ServiceUnavailable)
-                        .with_text("no enabled module answers this at a virtual host")),
+                        .with_text("No enabled module handles this request.")),
                 };
                 return answer.map_err(AdminError::Refused);
             }
