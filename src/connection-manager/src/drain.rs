@@ -38,7 +38,7 @@ pub struct DrainTiming {
 }
 
 /// The number of waves in a drain.
-const WAVES: u32 = 50;
+const DISCONNECT_WAVES: u32 = 50;
 /// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
 const WAVES_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
@@ -63,7 +63,7 @@ impl Schedule {
         let resume_deadline = now + timing.timeout.mul_f64(1.0 - RESERVE_FRACTION);
         Self {
             accept_until,
-            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / WAVES,
+            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / DISCONNECT_WAVES,
             resume_deadline,
         }
     }
@@ -77,9 +77,9 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
     sleep_until(schedule.accept_until).await;
     accepting.cancel();
     let mut disconnected = Vec::new();
-    for wave in 0..WAVES {
+    for wave in 0..DISCONNECT_WAVES {
         let now_s = shared.clock.now_s();
-        let idlest = select_idlest(live_sessions(shared), WAVES - wave, |session| session.idle_seconds(now_s));
+        let idlest = select_idlest(live_sessions(shared), DISCONNECT_WAVES - wave, |session| session.idle_seconds(now_s));
         if idlest.is_empty() {
             break;
         }
@@ -187,7 +187,7 @@ mod tests {
         let (timeout, delay) = (Duration::from_secs(10), Duration::from_secs(60));
         let schedule = Schedule::new(&DrainTiming { timeout, delay }, now);
         assert_eq!(schedule.accept_until, now + timeout / 2);
-        assert!(schedule.accept_until + schedule.wave_interval * WAVES < schedule.resume_deadline);
+        assert!(schedule.accept_until + schedule.wave_interval * DISCONNECT_WAVES < schedule.resume_deadline);
         assert!(schedule.resume_deadline < now + timeout);
     }
 }

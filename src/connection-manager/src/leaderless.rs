@@ -18,12 +18,12 @@ use crate::drain;
 /// How often to check for shards without a reachable leader.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A shard's clients are disconnected in this many waves, to avoid a burst of reconnects at the other managers.
-const WAVES: u32 = 10;
+const DISCONNECT_WAVES: u32 = 10;
 
 /// A shard without a leader.
 #[derive(Debug)]
 struct LeaderlessShard {
-    since: Instant,
+    leaderless_since: Instant,
     waves_left: u32,
 }
 
@@ -36,9 +36,9 @@ pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: Cancell
         let unreachable = shared.uplink.leaderless_shards();
         leaderless.retain(|shard, _| unreachable.contains(shard));
         for shard in unreachable {
-            leaderless.entry(shard).or_insert(LeaderlessShard { since: now, waves_left: WAVES });
+            leaderless.entry(shard).or_insert(LeaderlessShard { leaderless_since: now, waves_left: DISCONNECT_WAVES });
         }
-        let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.since) >= time_limit;
+        let is_overdue = |leaderless: &LeaderlessShard| now.duration_since(leaderless.leaderless_since) >= time_limit;
         // Mark the shards first, because a disconnected client may reconnect immediately.
         shared.uplink.set_unreachable_shards(
             leaderless.iter().filter(|(_, leaderless)| is_overdue(leaderless)).map(|(shard, _)| *shard).collect(),

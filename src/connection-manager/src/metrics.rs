@@ -159,11 +159,11 @@ pub struct Metrics {
     /// Open connections.
     pub connections: Family<ByTransport, Gauge>,
     /// Accepted connections.
-    pub accepted: Family<ByTransport, Counter>,
+    pub connections_accepted: Family<ByTransport, Counter>,
     /// Bound sessions.
     pub sessions: Gauge,
     /// TLS handshakes.
-    pub handshakes: Family<ByResult, Counter>,
+    pub tls_handshakes: Family<ByResult, Counter>,
     /// Authentications.
     pub authentications: Family<ByResult, Counter>,
     /// Stanzas from clients.
@@ -185,15 +185,15 @@ pub struct Metrics {
     /// 1 while limits are shared with the other connection managers.
     pub limits_shared: Gauge,
     /// Stanzas from clients that no router has accepted yet.
-    pub unaccepted: Gauge,
+    pub stanzas_unaccepted: Gauge,
     /// Bytes waiting to be written to clients.
     pub outgoing_bytes: Gauge,
     /// Detached sessions that this manager keeps for resumption.
-    pub detached: Gauge,
+    pub sessions_detached: Gauge,
     /// Resumptions refused without a router's decision.
     pub resumptions_refused: Family<ByReason, Counter>,
     /// Links to routers that are up.
-    pub links: Gauge,
+    pub router_links: Gauge,
     /// Frames refused as outdated (older term), duplicate or out of order.
     pub frames_refused: Counter,
     /// Shards whose leader is unknown or not linked.
@@ -209,7 +209,7 @@ pub struct Metrics {
     /// ACME orders, by result.
     pub(crate) acme_orders: Family<ByResult, Counter>,
     per_stanza: StanzaMetrics,
-    errors: Family<Labels<1>, Counter>,
+    stanza_errors: Family<Labels<1>, Counter>,
     closed_streams: Family<Labels<1>, Counter>,
     logins: Family<Labels<2>, Counter>,
     login_duration: Family<Labels<1>, Histogram>,
@@ -256,7 +256,7 @@ impl Metrics {
 
     fn stanza_error(&self, stanza: &Envelope, recipients: u64) {
         let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
-        self.errors.get_or_create(&[("condition", condition.name())]).inc_by(recipients);
+        self.stanza_errors.get_or_create(&[("condition", condition.name())]).inc_by(recipients);
     }
 
     /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
@@ -287,17 +287,17 @@ impl Metrics {
         }
         for transport in [Starttls, DirectTls, WebSocket, Bosh, Http] {
             self.connections.get_or_create_owned(&ByTransport { transport });
-            self.accepted.get_or_create_owned(&ByTransport { transport });
+            self.connections_accepted.get_or_create_owned(&ByTransport { transport });
         }
         for result in [ResultLabel::Success, ResultLabel::Failure, ResultLabel::Unavailable] {
-            self.handshakes.get_or_create_owned(&ByResult { result });
+            self.tls_handshakes.get_or_create_owned(&ByResult { result });
             self.authentications.get_or_create_owned(&ByResult { result });
         }
         for limit in [LimitLabel::Connections, LimitLabel::Banned, LimitLabel::Rate, LimitLabel::Window] {
             self.limits.get_or_create_owned(&ByLimit { limit });
         }
         for condition in [Condition::InternalServerError, Condition::ResourceConstraint] {
-            self.errors.get_or_create_owned(&[("condition", condition.name())]);
+            self.stanza_errors.get_or_create_owned(&[("condition", condition.name())]);
         }
         for (outcome, reason) in [("bound", "closed"), ("resumed", "lost")] {
             self.logins.get_or_create_owned(&[("mechanism", "SCRAM-SHA-256"), ("outcome", outcome)]);
@@ -315,7 +315,7 @@ impl Metrics {
 
     /// Counts a handshake.
     pub(crate) fn record_handshake(&self, result: ResultLabel) {
-        self.handshakes.get_or_create(&ByResult { result }).inc();
+        self.tls_handshakes.get_or_create(&ByResult { result }).inc();
     }
 
     /// Counts an authentication.
@@ -346,11 +346,11 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
             "1 while limits are shared with other connection managers through Redis, 0 if not",
             m.limits_shared,
         ),
-        ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", m.unaccepted),
+        ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", m.stanzas_unaccepted),
         ("xmpp_session_outgoing_bytes", "Bytes waiting to be written to clients", m.outgoing_bytes),
-        ("xmpp_session_detached", "Sessions that have lost their connection and await resumption", m.detached),
+        ("xmpp_session_detached", "Sessions that have lost their connection and await resumption", m.sessions_detached),
         ("xmpp_server_draining", "1 while this connection manager moves its clients away before it exits", m.draining),
-        ("vesta_uplink_links", "Routers that this connection manager is linked to", m.links),
+        ("vesta_uplink_links", "Routers that this connection manager is linked to", m.router_links),
         ("vesta_uplink_unreachable_shards", "Shards whose leader is unknown or not linked", m.unreachable_shards),
     ];
     gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge));
@@ -378,13 +378,13 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     registry.register("vesta_acme_orders", "Certificate orders by ACME, by result", m.acme_orders);
     let registry = registry.sub_registry_with_prefix("xmpp_server");
     registry.register("active_connections", "Open client connections, by transport", m.connections);
-    registry.register("accepted_connections", "Client connections accepted, by transport", m.accepted);
+    registry.register("accepted_connections", "Client connections accepted, by transport", m.connections_accepted);
     registry.register(
         "closed_streams",
         "Bound streams that ended: closed by the client, lost, or with a stream error",
         m.closed_streams,
     );
-    registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.handshakes);
+    registry.register("tls_handshakes", "TLS handshakes with clients, by result", m.tls_handshakes);
     registry.register("authentications", "SASL authentications, by result", m.authentications);
     registry.register(
         "logins",
@@ -393,7 +393,7 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
     );
     registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limits);
     registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.per_stanza.stanzas);
-    registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.errors);
+    registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.stanza_errors);
     let help = "Time from a client's first SASL element to its bound or resumed session";
     registry.register("login_duration_seconds", help, m.login_duration);
     let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";

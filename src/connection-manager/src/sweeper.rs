@@ -45,9 +45,9 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
             shared.metrics.record_limit(LimitLabel::Idle);
         }
     });
-    shared.metrics.unaccepted.set(total.unaccepted as i64);
+    shared.metrics.stanzas_unaccepted.set(total.unaccepted as i64);
     shared.metrics.outgoing_bytes.set(total.outgoing_bytes as i64);
-    shared.metrics.detached.set(total.detached as i64);
+    shared.metrics.sessions_detached.set(total.detached as i64);
     CLIENT_WINDOW.report(windows);
     CLIENT_OUTPUT.report(outputs);
     shared.login_queue.report_metrics();

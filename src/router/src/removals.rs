@@ -13,7 +13,7 @@ use vesta_xmpp::BareJid;
 use crate::router::Router;
 use crate::shard::leader::Work;
 
-const INTERVAL: Duration = Duration::from_secs(10);
+const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Accounts per query.
 const PAGE_SIZE: u32 = 100;
 
@@ -21,7 +21,7 @@ const PAGE_SIZE: u32 = 100;
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(REMOVAL_CHECK_INTERVAL).await;
         // An unavailable database is reported elsewhere.
         if !router.store.is_away()
             && let Err(error) = finish_pending_removals(&router).await

@@ -13,7 +13,7 @@ use crate::metrics::queues;
 use crate::raft::{Group, Machine};
 use crate::router::Router;
 
-const INTERVAL: Duration = Duration::from_secs(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 /// A replica that has had no contact with a leader for this long counts its shard as leaderless. An election takes less time.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(3);
 
@@ -26,13 +26,13 @@ pub async fn run(router: Arc<Router>) {
             sample_shards(&router);
             CACHE.bytes.set(router.rebalance_caches() as i64);
             CACHE.limit_bytes.set(router.config.cache_bytes as i64);
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
     };
     let members = async {
         loop {
             sample_members(&router).await;
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
     };
     tokio::join!(local, members);

@@ -6,12 +6,12 @@ use std::time::Duration;
 use crate::clock;
 use crate::router::Router;
 
-const INTERVAL: Duration = Duration::from_secs(1);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Every tenth sweep looks at all sessions, which is expensive and rarely finds anything.
 const SWEEPS_PER_FULL_SCAN: u64 = 10;
 /// Sweeps the shards that this router leads periodically, until the router stops.
 pub async fn run(router: Arc<Router>) {
-    let mut tick = tokio::time::interval(INTERVAL);
+    let mut tick = tokio::time::interval(SWEEP_INTERVAL);
     for round in 0_u64.. {
         tick.tick().await;
         let now = clock::instant();
@@ -24,14 +24,14 @@ pub async fn run(router: Arc<Router>) {
                 hibernating += leader.delivery.hibernating_count();
             }
             leader.failover.sweep(now, is_full_scan);
-            leader.sweep_departed();
+            leader.clean_up_ended_sessions();
         }
         router.managers.forget_lost(now, router.config.manager_grace);
         router.metrics.sessions.set(sessions as i64);
         if is_full_scan {
-            router.metrics.detached.set(detached as i64);
-            router.metrics.hibernating.set(hibernating as i64);
+            router.metrics.sessions_detached.set(detached as i64);
+            router.metrics.sessions_hibernating.set(hibernating as i64);
         }
-        router.metrics.managers.set(router.managers.links().len() as i64);
+        router.metrics.managers_linked.set(router.managers.links().len() as i64);
     }
 }

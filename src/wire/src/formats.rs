@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const REMEDY: &str = "if the change is intended, run the test with VESTA_UPDATE=1 and review the diff";
+const UPDATE_HINT: &str = "if the change is intended, run the test with VESTA_UPDATE=1 and review the diff";
 
 /// Decodes every version's records under `name` and compares them with their recorded meaning. `written` is this version's encoding.
 /// `read` describes each record in one line.
@@ -22,7 +22,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
     if should_update {
         write_records(&current, written, &read(written));
     }
-    assert!(current.exists(), "{} is missing: {REMEDY}", current.display());
+    assert!(current.exists(), "{} is missing: {UPDATE_HINT}", current.display());
     for file in recorded_files(folder, name) {
         let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("the file is readable"));
         let current_meaning = read(&bytes);
@@ -34,14 +34,14 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
             assert_eq!(
                 current_meaning,
                 recorded_meaning,
-                "{} decodes differently in this version: {REMEDY}",
+                "{} decodes differently in this version: {UPDATE_HINT}",
                 file.display()
             );
         }
         assert_eq!(current_meaning.len(), meanings.len(), "{}", file.display());
         assert!(
             file != current || bytes == written,
-            "{} differs from this version's encoding: {REMEDY}",
+            "{} differs from this version's encoding: {UPDATE_HINT}",
             file.display()
         );
     }

@@ -170,7 +170,7 @@ pub struct BroadcastEntry {
 
 impl BroadcastEntry {
     /// Returns a stanza's room and stored id, or `None` if it is not a stored groupchat message.
-    pub fn of(stanza: &Envelope) -> Option<Self> {
+    pub fn from_envelope(stanza: &Envelope) -> Option<Self> {
         if stanza.stored_id() == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }

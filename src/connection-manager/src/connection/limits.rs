@@ -100,7 +100,7 @@ impl Admission {
             return None;
         }
         let labels = ByTransport { transport };
-        self.metrics.accepted.get_or_create(&labels).inc();
+        self.metrics.connections_accepted.get_or_create(&labels).inc();
         self.metrics.connections.get_or_create(&labels).inc();
         let before_login = Some(Box::new(BeforeLogin { _permit: permit.flatten(), account: Arc::default() }));
         Some(AdmittedConnection {
@@ -217,7 +217,7 @@ impl AdmittedConnection {
         let metrics = &self.admission.metrics;
         metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
         metrics.connections.get_or_create(&ByTransport { transport }).inc();
-        metrics.accepted.get_or_create(&ByTransport { transport }).inc();
+        metrics.connections_accepted.get_or_create(&ByTransport { transport }).inc();
         self.transport = transport;
         self
     }

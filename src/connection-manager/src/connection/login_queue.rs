@@ -68,7 +68,7 @@ struct State {
     /// The rate limit on new logins.
     rate_limit: Bucket,
     /// The peak number of queued steps since the last report.
-    peak: usize,
+    peak_waiters: usize,
 }
 
 /// The queue for one kind of step.
@@ -84,7 +84,7 @@ struct StepQueue {
 #[derive(Debug)]
 struct Waiter {
     granted: oneshot::Sender<()>,
-    since: Instant,
+    queued_at: Instant,
     /// The queue position on arrival, starting at 1.
     position: usize,
 }
@@ -97,7 +97,7 @@ impl StepQueue {
 
     fn pop(&mut self, now: Instant) -> Option<Waiter> {
         let next = self.waiters.pop_front()?;
-        let wait_per_position = now.saturating_duration_since(next.since).as_secs_f64() / next.position as f64;
+        let wait_per_position = now.saturating_duration_since(next.queued_at).as_secs_f64() / next.position as f64;
         self.wait_per_position += SAMPLE_WEIGHT * (wait_per_position - self.wait_per_position);
         Some(next)
     }
@@ -109,7 +109,7 @@ impl LoginQueue {
             free_slots: limits.concurrent_logins_max.max(1),
             queues: Default::default(),
             rate_limit: Bucket::new(limits.login_rate, Instant::now()),
-            peak: 0,
+            peak_waiters: 0,
         };
         let memory = MemoryMonitor::new(limits.memory);
         Self { limits, metrics, memory, state: Mutex::new(state) }
@@ -226,7 +226,7 @@ impl LoginQueue {
     pub(crate) fn report_metrics(&self) {
         let mut state = self.state.lock();
         let waiting = state.waiter_count();
-        let peak = std::mem::replace(&mut state.peak, waiting);
+        let peak = std::mem::replace(&mut state.peak_waiters, waiting);
         let longest = state
             .queues
             .iter()
@@ -249,8 +249,8 @@ impl State {
     fn enqueue(&mut self, step: Step) -> oneshot::Receiver<()> {
         let (granted, request) = oneshot::channel();
         let queue = &mut self.queues[step as usize].waiters;
-        queue.push_back(Waiter { granted, since: Instant::now(), position: queue.len() + 1 });
-        self.peak = self.peak.max(self.waiter_count());
+        queue.push_back(Waiter { granted, queued_at: Instant::now(), position: queue.len() + 1 });
+        self.peak_waiters = self.peak_waiters.max(self.waiter_count());
         request
     }
 }

@@ -14,20 +14,20 @@ const CACHE_TTL: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(super) struct MemoryMonitor {
     /// The threshold in bytes, or `None` if memory is unlimited.
-    threshold: Option<u64>,
-    cached: Mutex<Option<(Instant, bool)>>,
+    threshold_bytes: Option<u64>,
+    cached_is_low: Mutex<Option<(Instant, bool)>>,
 }
 
 impl MemoryMonitor {
     /// Creates a monitor for `limit` bytes. `None` uses the container's limit.
     pub(super) fn new(limit: Option<u64>) -> Self {
-        Self { threshold: self::limit(limit).map(|bytes| bytes / 10 * 9), cached: Mutex::default() }
+        Self { threshold_bytes: self::limit(limit).map(|bytes| bytes / 10 * 9), cached_is_low: Mutex::default() }
     }
 
     /// Whether more than 90% of the limit is in use.
     pub(super) fn is_low(&self, now: Instant) -> bool {
-        let Some(threshold) = self.threshold else { return false };
-        let mut cached = self.cached.lock();
+        let Some(threshold) = self.threshold_bytes else { return false };
+        let mut cached = self.cached_is_low.lock();
         match *cached {
             Some((at, is_low)) if now.saturating_duration_since(at) < CACHE_TTL => is_low,
             _ => {

@@ -16,7 +16,7 @@ use crate::uplink::session::Session;
 #[derive(Debug, Default)]
 pub(super) struct Output {
     batch: Option<Batch>,
-    written: usize,
+    bytes_written: usize,
 }
 
 impl Output {
@@ -36,25 +36,25 @@ impl Output {
                 }
                 continue;
             };
-            if self.written < batch.bytes.len() {
-                let count = ready!(Pin::new(&mut *transport).poll_write(cx, &batch.bytes[self.written..]))?;
+            if self.bytes_written < batch.bytes.len() {
+                let count = ready!(Pin::new(&mut *transport).poll_write(cx, &batch.bytes[self.bytes_written..]))?;
                 if count == 0 {
                     return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
                 }
                 shared.metrics.bytes_out.inc_by(count as u64);
-                self.written += count;
+                self.bytes_written += count;
                 continue;
             }
             ready!(Pin::new(&mut *transport).poll_flush(cx))?;
             session.mark_written(batch.last);
             self.batch = None;
-            self.written = 0;
+            self.bytes_written = 0;
         }
     }
 
     /// Returns the unwritten output, in order, to be sent on close.
     pub(super) fn into_unwritten(self, session: &Session) -> Vec<u8> {
-        let mut rest = self.batch.map(|batch| batch.bytes[self.written..].to_vec()).unwrap_or_default();
+        let mut rest = self.batch.map(|batch| batch.bytes[self.bytes_written..].to_vec()).unwrap_or_default();
         if let Some(batch) = session.take_outgoing() {
             rest.extend_from_slice(&batch.bytes);
         }

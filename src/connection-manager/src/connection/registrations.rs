@@ -12,7 +12,7 @@ use vesta_common::rate::Bucket;
 use crate::config::Rate;
 
 /// The table's size at which full buckets are first removed.
-const PRUNE_AT: usize = 1024;
+const INITIAL_PRUNE_THRESHOLD: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct Registrations {
@@ -24,7 +24,7 @@ pub(super) struct Registrations {
 impl Registrations {
     pub(super) fn new(per_hour: u32) -> Self {
         let rate = Rate { per_second: f64::from(per_hour) / 3600.0, burst: f64::from(per_hour) };
-        Self { rate, buckets: HashMap::new(), prune_at: PRUNE_AT }
+        Self { rate, buckets: HashMap::new(), prune_at: INITIAL_PRUNE_THRESHOLD }
     }
 
     /// Takes one registration from the quota of `network`, if there is one left.
@@ -32,7 +32,7 @@ impl Registrations {
         let rate = self.rate;
         if self.buckets.len() >= self.prune_at {
             self.buckets.retain(|_, bucket| !bucket.is_full(rate, now));
-            self.prune_at = (self.buckets.len() * 2).max(PRUNE_AT);
+            self.prune_at = (self.buckets.len() * 2).max(INITIAL_PRUNE_THRESHOLD);
         }
         self.buckets.entry(network).or_insert_with(|| Bucket::new(rate, now)).try_take(rate, now)
     }
@@ -71,6 +71,6 @@ mod tests {
             now += Duration::from_secs(10);
             assert!(registrations.try_take(address(number), now));
         }
-        assert!(registrations.buckets.len() <= 2 * PRUNE_AT);
+        assert!(registrations.buckets.len() <= 2 * INITIAL_PRUNE_THRESHOLD);
     }
 }

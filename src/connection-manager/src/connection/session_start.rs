@@ -1,7 +1,7 @@
 //! Passes a new session's initial presence and room joins through the [login budget](super::login_budget).
 //!
 //! While such a request waits, the connection reads nothing further, so the client's stanzas keep their order. Resumed sessions, and
-//! sessions older than [`START_SECONDS`], never wait.
+//! sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -20,7 +20,7 @@ use super::login_budget::Permit;
 use crate::uplink::session::Session;
 
 /// For how long after binding a session's requests count as part of its login.
-const START_SECONDS: u32 = 60;
+const LOGIN_PHASE_SECONDS: u32 = 60;
 /// The most start requests that one session has in flight, which is its share of the budget.
 const IN_FLIGHT_MAX: usize = 4;
 /// After this many stall checks, a request returns its permit even if its session still receives stanzas.
@@ -41,7 +41,7 @@ struct Requests {
     waiting: Option<(Inbound, BoxFuture<'static, Option<Permit>>)>,
     in_flight: VecDeque<(Sequence, Option<Permit>)>,
     /// The session's last frame when the previous request ended. Later frames count as the oldest request's cost.
-    counted: Sequence,
+    cost_counted_up_to: Sequence,
     /// A request may wait for a leaderless shard or a lost manager, which costs nothing. So it ends if no frame arrives between two checks.
     stall_check: Pin<Box<Sleep>>,
     stall_checks: u8,
@@ -50,7 +50,7 @@ struct Requests {
 
 impl SessionStart {
     pub(super) fn new(session: &Session, shared: &Shared) -> Self {
-        let until_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + START_SECONDS };
+        let until_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + LOGIN_PHASE_SECONDS };
         Self { until_s, has_sent_presence: false, requests: None }
     }
 
@@ -103,15 +103,15 @@ impl SessionStart {
 
 impl Requests {
     fn new(shared: &Shared) -> Self {
-        let (waiting, in_flight, counted, stall_checks, received_at_check) = Default::default();
+        let (waiting, in_flight, cost_counted_up_to, stall_checks, received_at_check) = Default::default();
         let stall_check = Box::pin(sleep(shared.login_queue.stall_timeout()));
-        Self { waiting, in_flight, counted, stall_check, stall_checks, received_at_check }
+        Self { waiting, in_flight, cost_counted_up_to, stall_check, stall_checks, received_at_check }
     }
 
     fn send(&mut self, event: Inbound, permit: Option<Permit>, session: &Arc<Session>, shared: &Shared) {
         if self.in_flight.is_empty() {
-            (self.counted, self.stall_checks) = (session.watch_progress().received, 0);
-            self.schedule_stall_check(self.counted, shared);
+            (self.cost_counted_up_to, self.stall_checks) = (session.watch_progress().received, 0);
+            self.schedule_stall_check(self.cost_counted_up_to, shared);
         }
         self.in_flight.push_back((session.submit(event), permit));
     }
@@ -128,8 +128,8 @@ impl Requests {
             if is_accepted || is_stalled {
                 // Frames are accepted in order, so the requests behind a stalled one end with it.
                 for _ in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
-                    shared.login_budget.record_cost(progress.received.0.saturating_sub(self.counted.0));
-                    (self.counted, self.stall_checks) = (progress.received, 0);
+                    shared.login_budget.record_cost(progress.received.0.saturating_sub(self.cost_counted_up_to.0));
+                    (self.cost_counted_up_to, self.stall_checks) = (progress.received, 0);
                 }
             }
             self.schedule_stall_check(progress.received, shared);

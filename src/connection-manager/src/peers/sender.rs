@@ -17,9 +17,9 @@ const UNACKNOWLEDGED_MAX: u64 = 1_024;
 pub(super) struct Sender {
     pub(super) poll: Poll,
     /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
-    sent: u64,
-    acknowledged: u64,
-    /// Each unacknowledged batch's number, with the value of `sent` after it was written.
+    stanzas_sent: u64,
+    stanzas_acknowledged: u64,
+    /// Each unacknowledged batch's number, with the value of `stanzas_sent` after it was written.
     batches: VecDeque<(u64, u64)>,
     /// The queue position of the last stored message written. A new leader resends that message if the ack has not reached the database.
     position: u64,
@@ -27,11 +27,11 @@ pub(super) struct Sender {
 
 impl Sender {
     pub(super) fn new(poll: Poll) -> Self {
-        Self { poll, sent: 0, acknowledged: 0, batches: VecDeque::new(), position: 0 }
+        Self { poll, stanzas_sent: 0, stanzas_acknowledged: 0, batches: VecDeque::new(), position: 0 }
     }
 
     pub(super) fn unacknowledged(&self) -> u64 {
-        self.sent - self.acknowledged
+        self.stanzas_sent - self.stanzas_acknowledged
     }
 
     pub(super) fn has_capacity(&self) -> bool {
@@ -68,34 +68,34 @@ impl Sender {
                 out.truncate(start);
                 too_large.push(queued.stanza);
             } else {
-                self.sent += 1;
+                self.stanzas_sent += 1;
             }
         }
         if !is_empty {
-            self.batches.push_back((reply.batch, self.sent));
+            self.batches.push_back((reply.batch, self.stanzas_sent));
             if is_managed {
                 management::write_request(out);
             }
         }
-        self.advance(self.acknowledged);
+        self.advance(self.stanzas_acknowledged);
         too_large
     }
 
     /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the socket has it.
     pub(super) fn mark_flushed(&mut self) {
-        self.advance(self.sent);
+        self.advance(self.stanzas_sent);
     }
 
     /// Resets the counts when stream management begins. Stanzas that were written earlier do not count.
     pub(super) fn begin_counting(&mut self) {
         self.mark_flushed();
-        (self.sent, self.acknowledged) = (0, 0);
+        (self.stanzas_sent, self.stanzas_acknowledged) = (0, 0);
     }
 
     /// Applies the peer's `<a/>`. Fails if it acknowledges more stanzas than were sent.
     pub(super) fn acknowledge(&mut self, handled: u32) -> Result<(), StreamCondition> {
-        let count = self.acknowledged + u64::from(handled.wrapping_sub(self.acknowledged as u32));
-        if count > self.sent {
+        let count = self.stanzas_acknowledged + u64::from(handled.wrapping_sub(self.stanzas_acknowledged as u32));
+        if count > self.stanzas_sent {
             return Err(StreamCondition::UndefinedCondition);
         }
         self.advance(count);
@@ -103,7 +103,7 @@ impl Sender {
     }
 
     fn advance(&mut self, count: u64) {
-        self.acknowledged = count;
+        self.stanzas_acknowledged = count;
         while let Some((batch, _)) = self.batches.pop_front_if(|(_, sent)| *sent <= count) {
             self.poll.acknowledged = batch;
         }

@@ -105,10 +105,10 @@ struct Session {
     is_managed: bool,
     /// The number of stanzas read at the peer's last `<r/>`. Cleared once all of them are acknowledged.
     ack_requested_at: Option<u64>,
-    submitting: Option<BoxFuture<'static, Option<u64>>>,
-    polling: Option<BoxFuture<'static, Option<PeerReply>>>,
+    pending_submit: Option<BoxFuture<'static, Option<u64>>>,
+    pending_poll: Option<BoxFuture<'static, Option<PeerReply>>>,
     dialbacks: FuturesUnordered<BoxFuture<'static, (Request, bool)>>,
-    rates: [Bucket; 2],
+    rate_limits: [Bucket; 2],
     paused_until: Instant,
     /// The times of the last stanza in either direction, the last progress of the output, and the last keepalive.
     last_stanza_at: Instant,
@@ -136,7 +136,7 @@ pub(super) async fn run(
         ..Poll::default()
     };
     let mut session = Session {
-        rates: [Bucket::new(context.config.stanza_rate, now), Bucket::new(context.config.byte_rate, now)],
+        rate_limits: [Bucket::new(context.config.stanza_rate, now), Bucket::new(context.config.byte_rate, now)],
         context,
         admitted,
         xml,
@@ -145,8 +145,8 @@ pub(super) async fn run(
         receiver: Receiver::new(stream),
         is_managed: false,
         ack_requested_at: None,
-        submitting: None,
-        polling: None,
+        pending_submit: None,
+        pending_poll: None,
         dialbacks: FuturesUnordered::new(),
         paused_until: now,
         last_stanza_at: now,
@@ -187,14 +187,14 @@ impl Session {
                 .unwrap_or(tick);
             tokio::select! {
                 bytes = self.xml.transfer(may_read && !is_paused) => self.rate_limit(0, bytes?),
-                Some(accepted) = OptionFuture::from(self.submitting.as_mut()) => {
+                Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => {
                     // After a failure, `finish` must not acknowledge later stanzas.
-                    self.submitting = accepted.is_none().then(|| Box::pin(async { None }) as _);
+                    self.pending_submit = accepted.is_none().then(|| Box::pin(async { None }) as _);
                     self.receiver.accepted = accepted.ok_or_else(CloseCause::no_router)?;
                     self.answer_ack_request();
                 }
-                Some(reply) = OptionFuture::from(self.polling.as_mut()) => {
-                    self.polling = None;
+                Some(reply) = OptionFuture::from(self.pending_poll.as_mut()) => {
+                    self.pending_poll = None;
                     self.handle_poll_reply(reply.ok_or_else(CloseCause::no_router)?)?;
                 }
                 Some((request, is_valid)) = self.dialbacks.next() => self.handle_dialback_result(request, is_valid)?,
@@ -217,9 +217,9 @@ impl Session {
     }
 
     fn start_router_calls(&mut self) {
-        if self.submitting.is_none() {
-            self.submitting = self.receiver.submit(&self.context, &self.negotiated);
-            if self.submitting.is_none() {
+        if self.pending_submit.is_none() {
+            self.pending_submit = self.receiver.submit(&self.context, &self.negotiated);
+            if self.pending_submit.is_none() {
                 self.answer_ack_request();
             }
         }
@@ -230,10 +230,10 @@ impl Session {
             self.progressed_at = Instant::now();
         }
         let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
-        if is_ready && self.polling.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
+        if is_ready && self.pending_poll.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
             let (uplink, queue, poll) =
                 (self.context.shared.uplink.clone(), self.negotiated.queue.clone(), self.sender.poll.clone());
-            self.polling = Some(Box::pin(async move {
+            self.pending_poll = Some(Box::pin(async move {
                 uplink.call_peer_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
         }
@@ -364,7 +364,7 @@ impl Session {
 
     /// Charges input to the rate limits, and pauses reading if one is exceeded. Components are trusted and never paused.
     fn rate_limit(&mut self, stanzas: usize, bytes: usize) {
-        let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rates);
+        let (now, [stanza_bucket, byte_bucket]) = (Instant::now(), &mut self.rate_limits);
         let wait = stanza_bucket.take(self.context.config.stanza_rate, stanzas as f64, now);
         let wait = wait.max(byte_bucket.take(self.context.config.byte_rate, bytes as f64, now));
         if !wait.is_zero() && !self.negotiated.is_component() {
@@ -406,7 +406,7 @@ impl Session {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
         }
         self.xml.write_end(&CloseCause::Closed);
-        (self.closes_at, self.polling) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
+        (self.closes_at, self.pending_poll) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
     }
 
     async fn finish(mut self, cause: CloseCause) {
@@ -414,7 +414,7 @@ impl Session {
             true => tracing::info!(component = %self.negotiated.queue, %cause, "a component has disconnected"),
             false => tracing::debug!(queue = %self.negotiated.queue, %cause, "a stream with another server has ended"),
         }
-        self.polling = None;
+        self.pending_poll = None;
         if self.negotiated.is_sending {
             let is_rejected =
                 matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
@@ -429,7 +429,7 @@ impl Session {
             self.context.shared.uplink.call_peer_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) = self.submitting.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
+        while let Some(batch) = self.pending_submit.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
         {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");

@@ -147,7 +147,7 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
             if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } = router.next().await {
-                assert_eq!(high_water_marks.0, BroadcastEntry::of(&room_message).as_slice());
+                assert_eq!(high_water_marks.0, BroadcastEntry::from_envelope(&room_message).as_slice());
                 return assert!(received_messages.unstored().contains(dedup_key));
             }
         }

@@ -189,7 +189,7 @@ struct SharedStanza<'a> {
 
 impl<'a> SharedStanza<'a> {
     fn new(stanza: &'a Arc<Envelope>, sessions: usize) -> Self {
-        Self { stanza, entry: BroadcastEntry::of(stanza), sessions, xml: Vec::new() }
+        Self { stanza, entry: BroadcastEntry::from_envelope(stanza), sessions, xml: Vec::new() }
     }
 
     fn write(&mut self, out: &mut Vec<u8>, session: &Session) {

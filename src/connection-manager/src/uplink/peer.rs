@@ -21,7 +21,7 @@ pub(super) const REDIAL_MAX: Duration = Duration::from_secs(3);
 /// Timeout for a router's welcome.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval of the link's periodic checks.
-const TICK: Duration = Duration::from_secs(1);
+const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// A link counts as lost after the router has been silent this long.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum frames received from the link in one batch.
@@ -86,7 +86,7 @@ impl Uplink {
         }
         let guard = LinkGuard { uplink: self.clone(), link };
         tracing::info!(router = %info.address, %node, "linked to a router");
-        self.metrics.links.inc();
+        self.metrics.router_links.inc();
         self.set_routers(routers);
         self.update_leaders(leaders);
         // Also announce the sessions of shards whose leader was already known before the link came up.
@@ -97,7 +97,7 @@ impl Uplink {
 
     /// Handles frames until the link is lost.
     async fn serve(self: &Arc<Self>, link: &Arc<RouterLink>, channel: &mut ManagerLink) {
-        let mut ticks = tokio::time::interval(TICK);
+        let mut ticks = tokio::time::interval(LINK_CHECK_INTERVAL);
         let mut last_contact = Instant::now();
         let mut frames = Vec::with_capacity(FRAME_BATCH_MAX);
         loop {
@@ -157,7 +157,7 @@ impl LinkGuard {
 impl Drop for LinkGuard {
     fn drop(&mut self) {
         self.uplink.routes.write().link_down(&self.link);
-        self.uplink.metrics.links.dec();
+        self.uplink.metrics.router_links.dec();
         self.link.handle_loss();
         self.uplink.changes.send_modify(|count| *count += 1);
         self.uplink.for_each_session(|session| self.uplink.attach(session, false));

@@ -29,7 +29,7 @@ pub(super) struct Window {
     accepted: Sequence,
     events: VecDeque<Inbound>,
     /// How many events were sent to the current leader.
-    sent: u16,
+    sent_to_current_leader: u16,
     /// How many events were sent to any leader.
     sent_to_any_leader: u16,
     bytes: u32,
@@ -79,25 +79,25 @@ impl Window {
 
     /// Takes the next event to be sent.
     pub(super) fn next_unsent(&mut self) -> Option<(Sequence, Inbound)> {
-        let event = self.events.get(usize::from(self.sent))?.clone();
-        self.sent += 1;
-        self.sent_to_any_leader = self.sent_to_any_leader.max(self.sent);
-        Some((Sequence(self.accepted.0 + u64::from(self.sent)), event))
+        let event = self.events.get(usize::from(self.sent_to_current_leader))?.clone();
+        self.sent_to_current_leader += 1;
+        self.sent_to_any_leader = self.sent_to_any_leader.max(self.sent_to_current_leader);
+        Some((Sequence(self.accepted.0 + u64::from(self.sent_to_current_leader)), event))
     }
 
     /// Whether an event has not been sent to the current leader.
     pub(super) fn has_unsent(&self) -> bool {
-        usize::from(self.sent) < self.events.len()
+        usize::from(self.sent_to_current_leader) < self.events.len()
     }
 
     /// Whether the next event was sent to an earlier leader. The new leader waits for such events, so they are never throttled.
     pub(super) fn has_retransmission(&self) -> bool {
-        self.sent < self.sent_to_any_leader
+        self.sent_to_current_leader < self.sent_to_any_leader
     }
 
     /// Whether there is an unsent event that the limits on in-flight events allow to be sent.
     pub(super) fn may_send_next(&self) -> bool {
-        let sent = usize::from(self.sent);
+        let sent = usize::from(self.sent_to_current_leader);
         let Some(next) = self.events.get(sent) else { return false };
         let in_flight = || self.events.iter().take(sent);
         sent < STANZAS_MAX
@@ -138,8 +138,8 @@ impl Window {
         }
         self.accepted.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
-        (self.sent, self.sent_to_any_leader) =
-            (self.sent.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
+        (self.sent_to_current_leader, self.sent_to_any_leader) =
+            (self.sent_to_current_leader.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
         if self.events.is_empty() && self.events.capacity() > IDLE_CAPACITY {
             self.events = VecDeque::new();
         }
@@ -147,7 +147,7 @@ impl Window {
 
     /// Marks all events for retransmission.
     pub(super) fn rewind(&mut self) {
-        self.sent = 0;
+        self.sent_to_current_leader = 0;
     }
 
     /// Drops all events, once they are no longer needed.

@@ -30,7 +30,7 @@ enum Route {
 }
 
 impl Route {
-    fn of(request: &Request, scheme: Scheme) -> Self {
+    fn from_request(request: &Request, scheme: Scheme) -> Self {
         let path = request.uri().path();
         match path.strip_suffix('/').unwrap_or(path) {
             _ if path.starts_with(ACME_CHALLENGE_PREFIX) => Route::Challenge,
@@ -72,7 +72,7 @@ pub(super) fn start_request(
     connection: Arc<Connection>,
     mut request: Request,
 ) -> impl Future<Output = Response> + Send {
-    let route = Route::of(&request, connection.scheme);
+    let route = Route::from_request(&request, connection.scheme);
     if route != Route::Bosh {
         return Either::Left(async move { respond(&web, &connection, route, request).await });
     }

@@ -100,10 +100,10 @@ impl Web {
             let window = self.shared.admission.budgets.stream_window;
             builder.initial_connection_window_size(STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);
-            self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
+            self.run_connection(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         } else {
             let server = http1::Builder::new().max_buf_size(BUFFER_BYTES).serve_connection(io, service).with_upgrades();
-            self.drive(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
+            self.run_connection(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         };
         if let Some(Err(error)) = outcome {
             tracing::debug!(%error, "HTTP connection failed");
@@ -111,7 +111,7 @@ impl Web {
     }
 
     /// Runs a connection to its end. `None`: it timed out.
-    async fn drive<F: Future>(
+    async fn run_connection<F: Future>(
         &self,
         connection: &Connection,
         mut server: Pin<&mut F>,

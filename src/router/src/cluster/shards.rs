@@ -179,7 +179,7 @@ async fn track_leadership(
             Some(leader) => set_active(&router, &leader, now.leading),
             None if now.leading => {
                 takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
-                router.metrics.leaderships.inc();
+                router.metrics.leaderships_started.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
                 router.set_shard_leader(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
             }

@@ -22,7 +22,7 @@ use crate::routing::RoutedStanza;
 const DOMAIN: &str = "peer-queue.invalid";
 const ADDRESS: &str = "address";
 /// How many of the newest ids a new leader reads, to recognise retransmissions.
-const RECENT_IDS: u32 = 8_192;
+const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
 
 /// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
@@ -111,7 +111,7 @@ impl Journal {
     async fn load(&mut self) -> Result<(), StoreError> {
         if !self.is_loaded {
             let state =
-                self.leader.peers().router.store.log_state(self.leader.peers().fence, &self.owner, RECENT_IDS).await?;
+                self.leader.peers().router.store.log_state(self.leader.peers().fence, &self.owner, RECENT_IDS_TO_LOAD).await?;
             state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.set_stored(id.0, true));
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;

@@ -25,7 +25,7 @@ use crate::routing::managers::ManagerHandle;
 
 /// How long a manager's poll waits for stanzas. The wait is shorter while acks are outstanding, because the next poll carries them.
 const POLL_TIMEOUT: Duration = Duration::from_secs(20);
-const TICK: Duration = Duration::from_millis(250);
+const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// A stream that has not polled for this long, or an attempt to connect that takes this long, is abandoned.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
 /// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_MAX_WITH_TRAFFIC`.
@@ -76,7 +76,7 @@ struct QueueTask {
     dialing: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
     wants_dial: bool,
     /// Consecutive connection attempts after which the peer acknowledged nothing.
-    failures: u32,
+    consecutive_failures: u32,
     /// When the last attempt failed or the last stream ended.
     lost_at: Instant,
     retry_at: Instant,
@@ -104,7 +104,7 @@ pub(super) async fn run(
         streams: Vec::new(),
         dialing: None,
         wants_dial: false,
-        failures: 0,
+        consecutive_failures: 0,
         retry_at: now,
         bounce_queued_before: 0,
         active_at: now,
@@ -120,7 +120,7 @@ pub(super) async fn run(
             () = leader.peers().ended.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
             _ = events.recv_many(&mut new_events, 1024) => {}
-            () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK }) => {}
+            () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK_INTERVAL }) => {}
         }
         task.handle_completed_writes(written);
         for event in new_events {
@@ -281,7 +281,7 @@ impl QueueTask {
             let stream = &mut self.streams[at];
             let (is_current, has_received_all_batches) = (stream.lease == poll.lease, stream.batch == poll.received);
             if is_current && poll.acknowledged > stream.acknowledged {
-                (stream.acknowledged, self.failures) = (poll.acknowledged, 0);
+                (stream.acknowledged, self.consecutive_failures) = (poll.acknowledged, 0);
                 let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
                 let sent = self.remove(is_done);
                 self.leader.peers().router.metrics.peers.count("sent", sent.len());
@@ -338,13 +338,13 @@ impl QueueTask {
 
     fn back_off(&mut self) {
         self.lost_at = clock::instant();
-        self.retry_at = self.lost_at + (TICK * (1 << self.failures.min(12))).min(RETRY_MAX);
-        self.failures += 1;
+        self.retry_at = self.lost_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_MAX);
+        self.consecutive_failures += 1;
     }
 
     fn handle_dial_failure(&mut self, steps: Arc<str>, is_permanent: bool) {
         let cause = steps.lines().last().unwrap_or_default();
-        if self.failures == 0 {
+        if self.consecutive_failures == 0 {
             tracing::info!(queue = %self.queue, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
         }
         (self.steps, self.dialing, self.wants_dial) = (steps, None, false);
@@ -378,7 +378,7 @@ impl QueueTask {
             tracing::debug!(queue = %self.queue, %error, "cannot read a peer's queue; retrying");
         }
         self.drop_lost_streams();
-        if now >= self.ticked_at + TICK {
+        if now >= self.ticked_at + TICK_INTERVAL {
             self.ticked_at = now;
             self.expire();
         }
@@ -393,7 +393,7 @@ impl QueueTask {
                 self.window.take(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
             stream.batch += u64::from(!stanzas.is_empty());
             let is_due =
-                now >= stream.polled_at + if stream.acknowledged < stream.batch { TICK / 2 } else { POLL_TIMEOUT };
+                now >= stream.polled_at + if stream.acknowledged < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
                 caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
             }
@@ -454,8 +454,8 @@ impl QueueTask {
         PeerStatus {
             state: match () {
                 () if !self.streams.is_empty() => "connected",
-                () if self.wants_dial || (self.dialing.is_some() && self.failures == 0) => "connecting",
-                () if self.failures > 0 || self.is_component() => "failing",
+                () if self.wants_dial || (self.dialing.is_some() && self.consecutive_failures == 0) => "connecting",
+                () if self.consecutive_failures > 0 || self.is_component() => "failing",
                 () => "idle",
             },
             managers: self.streams.iter().map(|stream| stream.manager.name.name.clone()).collect(),

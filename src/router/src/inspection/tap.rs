@@ -31,7 +31,7 @@ pub struct TracedStanza {
 
 #[derive(Debug)]
 struct Trace {
-    until: Instant,
+    ends_at: Instant,
     stanzas: VecDeque<TracedStanza>,
 }
 
@@ -46,11 +46,11 @@ impl Tap {
     /// Traces an account until `duration` from now. Returns `false` if too many accounts are traced already.
     pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
-        traces.retain(|_, trace| now < trace.until + RETENTION);
+        traces.retain(|_, trace| now < trace.ends_at + RETENTION);
         if traces.len() >= ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
         }
-        traces.entry(account.to_string()).or_insert(Trace { until: now, stanzas: VecDeque::new() }).until =
+        traces.entry(account.to_string()).or_insert(Trace { ends_at: now, stanzas: VecDeque::new() }).ends_at =
             now + duration;
         self.is_active.store(true, Ordering::Relaxed);
         true
@@ -59,7 +59,7 @@ impl Tap {
     /// The account's last stanzas at this router, oldest first.
     pub fn stanzas(&self, account: &BareJid) -> Vec<TracedStanza> {
         let traces = self.traces.lock();
-        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.until + RETENTION);
+        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.ends_at + RETENTION);
         trace.map(|trace| trace.stanzas.iter().cloned().collect()).unwrap_or_default()
     }
 
@@ -69,8 +69,8 @@ impl Tap {
 
     pub(crate) fn record(&self, session: &FullJid, is_from_client: bool, stanza: &Envelope) {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
-        self.is_active.store(traces.values().any(|trace| now < trace.until), Ordering::Relaxed);
-        let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.until) else { return };
+        self.is_active.store(traces.values().any(|trace| now < trace.ends_at), Ordering::Relaxed);
+        let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.ends_at) else { return };
         if trace.stanzas.len() == STANZAS_MAX {
             trace.stanzas.pop_front();
         }
@@ -84,17 +84,17 @@ impl Tap {
 }
 
 fn redacted(stanza: &Envelope) -> String {
-    fn skeleton(element: &Element, budget: &mut usize) -> Element {
+    fn copy_structure(element: &Element, budget: &mut usize) -> Element {
         let mut copy = Element::new(element.namespace(), element.name());
         for child in element.children() {
             let Some(remaining) = budget.checked_sub(1) else { break };
             *budget = remaining;
-            copy.push(skeleton(child, budget));
+            copy.push(copy_structure(child, budget));
         }
         if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
     }
     let Ok(element) = stanza.to_element() else { return String::new() };
-    let mut copy = skeleton(&element, &mut { ELEMENTS_MAX });
+    let mut copy = copy_structure(&element, &mut { ELEMENTS_MAX });
     for name in ["from", "to", "type", "id"] {
         copy = copy.with_optional(name, element.attribute(name));
     }

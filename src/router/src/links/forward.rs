@@ -22,7 +22,7 @@ use crate::routing::queued::{self, Forward, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
 /// The interval at which timeouts are checked, and reconnections and retransmissions are attempted.
-const TICK: Duration = Duration::from_millis(250);
+const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
 
@@ -45,7 +45,7 @@ struct Peer {
     connecting: bool,
     /// Whether a failure to connect to this router has already been logged.
     is_failure_logged: bool,
-    copies: BroadcastCopyCounter,
+    broadcast_copies: BroadcastCopyCounter,
     last_number: u64,
     /// The shard of each unanswered frame, by frame number.
     in_flight: HashMap<u64, ShardId>,
@@ -54,7 +54,7 @@ struct Peer {
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
     let (sender, mut events) = mpsc::channel(4 * BATCH_SIZE);
     let mut task = Forwarder { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
-    let mut tick = tokio::time::interval(TICK);
+    let mut tick = tokio::time::interval(TICK_INTERVAL);
     loop {
         tokio::select! {
             biased;
@@ -118,7 +118,7 @@ impl Forwarder {
                 }
             };
             let Ok(permit) = sender.try_reserve() else { return false };
-            peer.copies.count_sent(&stanza);
+            peer.broadcast_copies.count_sent(&stanza);
             let trace = pending.forward.guard().trace();
             permit.send(ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace });
             if let Some(pending) = lane.take_next() {
@@ -157,7 +157,7 @@ impl Forwarder {
                 let peer = self.peers.entry(node).or_default();
                 peer.sender = Some(sender);
                 peer.is_failure_logged = false;
-                peer.copies = self.router.metrics.new_copy_counter();
+                peer.broadcast_copies = self.router.metrics.new_copy_counter();
                 self.flush_all();
             }
             Event::Down(node) => {
@@ -271,7 +271,7 @@ impl Forwarder {
                         }
                         true => tracing::debug!(%error, router = %info.name, "still cannot connect to another router"),
                     }
-                    tokio::time::sleep(TICK).await;
+                    tokio::time::sleep(TICK_INTERVAL).await;
                 }
             }
             // Sending fails only when the router stops, because the forwarding task runs until then.
@@ -287,6 +287,6 @@ async fn wait_for_known_leadership(router: &Router) {
         if !router.all_shard_leaders().iter().any(|local_leader| local_leader.may_be_deposed()) {
             return;
         }
-        tokio::time::sleep(TICK).await;
+        tokio::time::sleep(TICK_INTERVAL).await;
     }
 }

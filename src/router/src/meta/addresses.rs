@@ -14,7 +14,7 @@ use vesta_wire::attach::RouterInfo;
 use crate::clock;
 
 /// How long an announcement stays valid. A router repeats its announcement until `meta` has committed the address.
-const LIFETIME: Duration = Duration::from_secs(15);
+const ANNOUNCEMENT_TTL: Duration = Duration::from_secs(15);
 
 /// The latest announcement of each router.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Announcements {
     pub fn record(&self, node: NodeId, address: &str) {
         let (mut announced, now) = (self.0.lock(), clock::instant());
         announced.retain(|_, (_, expires)| *expires > now);
-        announced.insert(node, (address.into(), now + LIFETIME));
+        announced.insert(node, (address.into(), now + ANNOUNCEMENT_TTL));
     }
 
     /// `router` with its announced address, if there is a current one.

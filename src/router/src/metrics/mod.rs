@@ -45,7 +45,7 @@ struct FailureLabel {
 pub struct BroadcastCopyCounter {
     count: Counter,
     /// A fingerprint of the last broadcast: its address in memory XOR its stored id, because the address alone may be reused.
-    last: AtomicU64,
+    last_fingerprint: AtomicU64,
 }
 
 impl BroadcastCopyCounter {
@@ -53,7 +53,7 @@ impl BroadcastCopyCounter {
     pub fn count_sent(&self, stanza: &Arc<Envelope>) {
         let fingerprint = Arc::as_ptr(stanza) as u64 ^ stanza.stored_id();
         if stanza.to.is_none()
-            && self.last.swap(fingerprint, Ordering::Relaxed) != fingerprint
+            && self.last_fingerprint.swap(fingerprint, Ordering::Relaxed) != fingerprint
             && is_broadcast_message(stanza)
         {
             self.count.inc();
@@ -70,12 +70,12 @@ fn is_broadcast_message(stanza: &Envelope) -> bool {
 
 /// Histograms of the number of recipients per broadcast stanza.
 #[derive(Debug)]
-struct FanOut {
+struct FanOutHistograms {
     message: Histogram,
     presence: Histogram,
 }
 
-impl Default for FanOut {
+impl Default for FanOutHistograms {
     fn default() -> Self {
         Self { message: Histogram::of_counts(), presence: Histogram::of_counts() }
     }
@@ -84,26 +84,26 @@ impl Default for FanOut {
 /// The counters and gauges of one router.
 #[derive(Debug, Default)]
 pub struct RouterMetrics {
-    fan_out: FanOut,
+    fan_out: FanOutHistograms,
     pub(crate) peers: peers::PeerMetrics,
     pub(crate) health_gauges: health::Gauges,
     /// Shard leaderships that began on this router.
-    pub leaderships: Counter,
+    pub leaderships_started: Counter,
     /// How long a session was detached before its client resumed it.
     pub detached_duration: Histogram,
     sessions_bound: Counter,
     sessions_resumed: Counter,
     resumptions_refused: Family<ReasonLabel, Counter>,
-    pruned: Counter,
-    routed: Counter,
-    forwarded: Counter,
-    broadcast: Counter,
+    archive_entries_pruned: Counter,
+    stanzas_routed: Counter,
+    stanzas_forwarded: Counter,
+    messages_broadcast: Counter,
     broadcast_copies: Counter,
-    bounced: Counter,
-    dropped: Counter,
+    stanzas_bounced: Counter,
+    stanzas_dropped: Counter,
     module_events: Family<[(&'static str, &'static str); 2], Counter>,
     outbox_overflows: Counter,
-    duplicates: Counter,
+    duplicates_dropped: Counter,
     events_refused: Family<ReasonLabel, Counter>,
     authentications: Family<ReasonLabel, Counter>,
     database_durable: Family<FailureLabel, Gauge<i64, AtomicI64>>,
@@ -117,11 +117,11 @@ pub struct RouterMetrics {
     /// Sessions in the shards that this node leads.
     pub sessions: Gauge<i64, AtomicI64>,
     /// The subset of `sessions` that wait for their client to resume them.
-    pub detached: Gauge<i64, AtomicI64>,
-    /// The subset of `detached` sessions that are hibernating.
-    pub hibernating: Gauge<i64, AtomicI64>,
+    pub sessions_detached: Gauge<i64, AtomicI64>,
+    /// The subset of `sessions_detached` that are hibernating.
+    pub sessions_hibernating: Gauge<i64, AtomicI64>,
     /// Connection managers attached.
-    pub managers: Gauge<i64, AtomicI64>,
+    pub managers_linked: Gauge<i64, AtomicI64>,
     /// Stanzas that are queued for, or in flight to, the leader of another shard.
     pub forward_queue: Gauge<i64, AtomicI64>,
 }
@@ -140,25 +140,25 @@ impl RouterMetrics {
         let counters = [
             ("sessions_bound", "Sessions bound", &self.sessions_bound),
             ("sessions_resumed", "Sessions resumed", &self.sessions_resumed),
-            ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.pruned),
-            ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.routed),
-            ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.forwarded),
-            ("stanzas_spread", "Messages that services have broadcast, such as group chat messages", &self.broadcast),
+            ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.archive_entries_pruned),
+            ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.stanzas_routed),
+            ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.stanzas_forwarded),
+            ("stanzas_spread", "Messages that services have broadcast, such as group chat messages", &self.messages_broadcast),
             (
                 "stanzas_spread_copies",
                 "Copies of broadcast messages sent to other routers and connection managers",
                 &self.broadcast_copies,
             ),
-            ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.bounced),
-            ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.dropped),
+            ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.stanzas_bounced),
+            ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.stanzas_dropped),
             ("outbox_overflows", "Sessions ended because their client read too slowly", &self.outbox_overflows),
             (
                 "stanzas_thinned",
                 "Superseded presence and old room messages dropped from hibernating sessions",
                 &*HIBERNATION_DROPS,
             ),
-            ("stanzas_recognised", "Duplicate stanzas dropped", &self.duplicates),
-            ("leaderships", "Times that this router became a shard's leader", &self.leaderships),
+            ("stanzas_recognised", "Duplicate stanzas dropped", &self.duplicates_dropped),
+            ("leaderships", "Times that this router became a shard's leader", &self.leaderships_started),
             ("shards_moved", "Shards that this router has moved to other voters", &self.shards_moved),
             (
                 "shards_handed_over",
@@ -180,9 +180,9 @@ impl RouterMetrics {
             ),
             ("led_shards", "Shards that this router leads", &self.led_shards),
             ("sessions", "Sessions in the shards that this router leads", &self.sessions),
-            ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.detached),
-            ("sessions_hibernating", "Detached sessions that are kept for push notifications", &self.hibernating),
-            ("managers", "Connection managers linked to this router", &self.managers),
+            ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.sessions_detached),
+            ("sessions_hibernating", "Detached sessions that are kept for push notifications", &self.sessions_hibernating),
+            ("managers", "Connection managers linked to this router", &self.managers_linked),
             ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
         ];
         gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
@@ -240,34 +240,34 @@ impl RouterMetrics {
 
     /// Counts pruned archive entries.
     pub fn count_pruned(&self, entries: u64) {
-        self.pruned.inc_by(entries);
+        self.archive_entries_pruned.inc_by(entries);
     }
 
     /// Counts a stanza that was routed to its recipient's shard.
     pub fn count_routed(&self) {
-        self.routed.inc();
+        self.stanzas_routed.inc();
     }
 
     /// Counts a stanza that was forwarded to another router.
     pub fn count_forwarded(&self) {
-        self.forwarded.inc();
+        self.stanzas_forwarded.inc();
     }
 
     /// Counts a stanza that fans out, if it is a broadcast message.
     pub fn count_broadcast(&self, stanza: &Envelope) {
         if is_broadcast_message(stanza) {
-            self.broadcast.inc();
+            self.messages_broadcast.inc();
         }
     }
 
     /// Creates the counter of broadcast copies for a new link.
     pub fn new_copy_counter(&self) -> BroadcastCopyCounter {
-        BroadcastCopyCounter { count: self.broadcast_copies.clone(), last: AtomicU64::default() }
+        BroadcastCopyCounter { count: self.broadcast_copies.clone(), last_fingerprint: AtomicU64::default() }
     }
 
     /// Counts a stanza that bounced with an error.
     pub fn count_bounced(&self) {
-        self.bounced.inc();
+        self.stanzas_bounced.inc();
     }
 
     /// Counts a module's event.
@@ -277,7 +277,7 @@ impl RouterMetrics {
 
     /// Counts a best-effort stanza that was dropped.
     pub fn count_best_effort_drop(&self) {
-        self.dropped.inc();
+        self.stanzas_dropped.inc();
     }
 
     /// Counts a session that was ended because its outbox was full.
@@ -288,7 +288,7 @@ impl RouterMetrics {
 
     /// Counts a duplicate stanza.
     pub fn count_duplicate(&self) {
-        self.duplicates.inc();
+        self.duplicates_dropped.inc();
     }
 
     /// Counts a completed change of a shard's voters.

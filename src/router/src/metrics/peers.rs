@@ -15,8 +15,8 @@ const STATES: [&str; 4] = ["connected", "connecting", "failing", "idle"];
 pub(crate) struct PeerMetrics {
     stanzas: Family<[(&'static str, &'static str); 1], Counter>,
     queues: Family<[(&'static str, &'static str); 1], Gauge>,
-    messages: Gauge,
-    oldest: Gauge,
+    unacked_messages: Gauge,
+    oldest_stanza_age: Gauge,
 }
 
 impl PeerMetrics {
@@ -36,12 +36,12 @@ impl PeerMetrics {
         registry.register(
             "vesta_peer_queued_messages",
             "Stored messages that no peer has acknowledged yet",
-            self.messages.clone(),
+            self.unacked_messages.clone(),
         );
         registry.register(
             "vesta_peer_oldest_message_seconds",
             "Age of the oldest stanza that waits for a peer",
-            self.oldest.clone(),
+            self.oldest_stanza_age.clone(),
         );
     }
 
@@ -56,9 +56,9 @@ impl PeerMetrics {
                 .get_or_create(&[("state", state)])
                 .set(queues.iter().filter(|(queue_state, ..)| *queue_state == state).count() as i64);
         }
-        self.messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
+        self.unacked_messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
         let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();
-        self.oldest.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
+        self.oldest_stanza_age.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
         super::queues::PEER
             .report(queues.iter().map(|(_, messages, _)| QueueLevel::of(*messages as usize, limit)).collect());
     }

@@ -8,10 +8,10 @@ use vesta_telemetry::Histogram;
 
 #[derive(Default)]
 pub(crate) struct RaftMetrics {
-    pub(crate) commit: Histogram,
-    pub(crate) failed: Counter,
-    pub(crate) sync: Histogram,
-    pub(crate) snapshot: Histogram,
+    pub(crate) commit_duration: Histogram,
+    pub(crate) proposals_failed: Counter,
+    pub(crate) sync_duration: Histogram,
+    pub(crate) snapshot_duration: Histogram,
     pub(crate) snapshot_bytes: Counter,
 }
 
@@ -19,17 +19,17 @@ pub(crate) static RAFT: LazyLock<RaftMetrics> = LazyLock::new(RaftMetrics::defau
 
 pub(super) fn register(registry: &mut Registry) {
     let registry = registry.sub_registry_with_prefix("vesta_raft");
-    registry.register("commit_duration_seconds", "Time from proposing a log entry to applying it", RAFT.commit.clone());
+    registry.register("commit_duration_seconds", "Time from proposing a log entry to applying it", RAFT.commit_duration.clone());
     registry.register(
         "failed_proposals",
         "Log entries that were refused or not committed in time",
-        RAFT.failed.clone(),
+        RAFT.proposals_failed.clone(),
     );
-    registry.register("sync_duration_seconds", "Time to write and sync one batch to the Raft log", RAFT.sync.clone());
+    registry.register("sync_duration_seconds", "Time to write and sync one batch to the Raft log", RAFT.sync_duration.clone());
     registry.register(
         "snapshot_duration_seconds",
         "Time to encode a snapshot, during which its group waits",
-        RAFT.snapshot.clone(),
+        RAFT.snapshot_duration.clone(),
     );
     registry.register("snapshot_bytes", "Size of the snapshots taken", RAFT.snapshot_bytes.clone());
 }

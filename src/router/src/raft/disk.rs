@@ -251,7 +251,7 @@ impl Writer {
         let started = tokio::time::Instant::now();
         self.database.write(changes, self.mark, sync)?;
         if sync {
-            RAFT.sync.observe(started.elapsed());
+            RAFT.sync_duration.observe(started.elapsed());
             self.mark.last_durable_batch = self.mark.batch;
         }
         Ok(())

@@ -184,7 +184,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let started = tokio::time::Instant::now();
         let snapshot = self.replica.snapshot();
-        RAFT.snapshot.observe(started.elapsed());
+        RAFT.snapshot_duration.observe(started.elapsed());
         RAFT.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
         SnapshotBuilder { snapshot, snapshots: self.snapshots.clone() }
     }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::load::LoadDetector;
 
 /// The interval between ticks, and so the longest time that an entry waits on a busy node.
-const TICK: Duration = Duration::from_millis(20);
+const TICK_INTERVAL: Duration = Duration::from_millis(20);
 /// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
 const BUSY_RATE: usize = 100;
 
@@ -57,8 +57,8 @@ impl Pacer {
     /// Waits for the next tick if the node is busy.
     pub(crate) async fn wait_for_tick(&self) {
         if self.is_busy() {
-            let since_tick = self.state.lock().first_tick.elapsed().as_nanos() % TICK.as_nanos();
-            sleep(TICK - Duration::from_nanos(since_tick as u64)).await;
+            let since_tick = self.state.lock().first_tick.elapsed().as_nanos() % TICK_INTERVAL.as_nanos();
+            sleep(TICK_INTERVAL - Duration::from_nanos(since_tick as u64)).await;
         }
     }
 }

@@ -62,8 +62,8 @@ pub(crate) async fn run<M: Machine>(
             Err(_) => Err(ProposeError::Undecided),
         };
         match outcome {
-            Ok(_) => RAFT.commit.observe(started.elapsed()),
-            Err(_) => _ = RAFT.failed.inc(),
+            Ok(_) => RAFT.commit_duration.observe(started.elapsed()),
+            Err(_) => _ = RAFT.proposals_failed.inc(),
         }
         follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_WITHIN);
         send_replies(entry.proposers, outcome);

@@ -106,7 +106,7 @@ pub(crate) async fn run<M: Machine>(
 
 /// The election timeout of a replica that does not lead.
 struct ElectionTimer {
-    since: Instant,
+    started_at: Instant,
     timeout: Duration,
 }
 
@@ -114,24 +114,24 @@ impl ElectionTimer {
     /// A new random timeout for each wait, so that two followers rarely start elections at the same time.
     fn new(settings: &RaftSettings) -> Self {
         let (shortest, longest) = settings.election_timeout;
-        ElectionTimer { since: clock::instant(), timeout: clock::random_duration(shortest, longest) }
+        ElectionTimer { started_at: clock::instant(), timeout: clock::random_duration(shortest, longest) }
     }
 
     /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
-        ElectionTimer { since: clock::instant(), timeout: clock::random_duration(Duration::ZERO, settings.heartbeat) }
+        ElectionTimer { started_at: clock::instant(), timeout: clock::random_duration(Duration::ZERO, settings.heartbeat) }
     }
 
     /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
     /// until its predecessor should have been elected.
     fn staggered(rank: u32, settings: &RaftSettings) -> Self {
-        ElectionTimer { since: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * rank }
+        ElectionTimer { started_at: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * rank }
     }
 
     /// The remaining time. The timeout starts only once the last leader's lease has expired.
     fn remaining(&self, last_contact: &LastContact, lease: Duration) -> Duration {
         let last_contact = *last_contact.0.last.lock();
-        let from = last_contact.map_or(self.since, |last_contact| self.since.max(last_contact + lease));
+        let from = last_contact.map_or(self.started_at, |last_contact| self.started_at.max(last_contact + lease));
         (from + self.timeout).saturating_duration_since(clock::instant())
     }
 }

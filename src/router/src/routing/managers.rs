@@ -358,7 +358,7 @@ struct KnownManager {
     /// The manager's links, newest last. There is usually one. A manager that reaches this router under two names drops one link.
     links: SmallVec<[Arc<ManagerHandle>; 1]>,
     /// When the newest link was made, or when the last one was lost.
-    since: Instant,
+    links_changed_at: Instant,
 }
 
 impl Managers {
@@ -371,10 +371,10 @@ impl Managers {
                 tracing::warn!(manager = %link.name, "two linked connection managers have the same name; give each its own");
             }
         }
-        let new = || KnownManager { is_superseded: false, links: SmallVec::new(), since: now };
+        let new = || KnownManager { is_superseded: false, links: SmallVec::new(), links_changed_at: now };
         let known = known.entry(link.name.clone()).or_insert_with(new);
         known.links.push(link);
-        known.since = now;
+        known.links_changed_at = now;
     }
 
     pub fn detach(&self, link: &Arc<ManagerHandle>, now: Instant) {
@@ -382,7 +382,7 @@ impl Managers {
             && let Some(at) = known.links.iter().position(|it| Arc::ptr_eq(it, link))
         {
             known.links.remove(at);
-            known.since = now;
+            known.links_changed_at = now;
         }
     }
 
@@ -390,7 +390,7 @@ impl Managers {
     pub fn forget_lost(&self, now: Instant, grace: Duration) {
         self.known
             .lock()
-            .retain(|_, known| !known.links.is_empty() || now.saturating_duration_since(known.since) <= grace);
+            .retain(|_, known| !known.links.is_empty() || now.saturating_duration_since(known.links_changed_at) <= grace);
     }
 
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
@@ -428,7 +428,7 @@ impl Managers {
     pub fn time_since_attach(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
         let known = self.known.lock();
         let known = known.get(name).filter(|it| !it.links.is_empty())?;
-        Some(now.saturating_duration_since(known.since))
+        Some(now.saturating_duration_since(known.links_changed_at))
     }
 
     /// Whether a manager process is gone: it has no link, and either `grace` has passed or a process with the same name has attached. For a
@@ -437,7 +437,7 @@ impl Managers {
         let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
         let all = self.known.lock();
         match all.get(name) {
-            Some(known) => known.links.is_empty() && (known.is_superseded || has_timed_out(known.since.max(since))),
+            Some(known) => known.links.is_empty() && (known.is_superseded || has_timed_out(known.links_changed_at.max(since))),
             None => has_timed_out(since) || all.keys().any(|other| other.name == name.name),
         }
     }

@@ -30,7 +30,7 @@ impl MessageId {
             Self::Unstored(dedup_key) => stanza.unstored_dedup_key().is_some_and(|it| it.matches(dedup_key)),
             // Compare the stored id first, because comparing the source requires computing a hash.
             Self::Broadcast(entry) => {
-                stanza.stored_id() == entry.stored_id && BroadcastEntry::of(stanza) == Some(entry)
+                stanza.stored_id() == entry.stored_id && BroadcastEntry::from_envelope(stanza) == Some(entry)
             }
         }
     }

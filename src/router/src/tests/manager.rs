@@ -35,9 +35,9 @@ pub(super) struct Manager {
     nodes: HashMap<NodeId, &'static str>,
     sessions: HashMap<SessionId, Session>,
     replies: HashMap<RequestId, ToManager>,
-    requests: u64,
-    streams: u64,
-    announcements: u64,
+    last_request_id: u64,
+    last_stream_id: u64,
+    announcements_sent: u64,
     /// Whether stanzas sent to this manager are dropped.
     drops_deliveries: bool,
     /// Withheld receipts, each with its router. `None` if receipts are sent at once.
@@ -123,9 +123,9 @@ impl Manager {
             nodes: HashMap::new(),
             sessions: HashMap::new(),
             replies: HashMap::new(),
-            requests: 0,
-            streams: 0,
-            announcements: 0,
+            last_request_id: 0,
+            last_stream_id: 0,
+            announcements_sent: 0,
             drops_deliveries: false,
             withheld_receipts: None,
             not_reading: HashSet::new(),
@@ -238,8 +238,8 @@ impl Manager {
     }
 
     fn next_request(&mut self) -> RequestId {
-        self.requests += 1;
-        RequestId(self.requests)
+        self.last_request_id += 1;
+        RequestId(self.last_request_id)
     }
 
     /// Sends a request to the leader of an account's shard until it is answered.
@@ -289,8 +289,8 @@ impl Manager {
 
     /// Binds a resource. With `None`, the router generates one.
     pub(super) async fn bind_as(&mut self, account: &BareJid, resource: Option<&str>) -> SessionId {
-        self.streams += 1;
-        self.bind_stream(account, resource, StreamId(self.streams)).await
+        self.last_stream_id += 1;
+        self.bind_stream(account, resource, StreamId(self.last_stream_id)).await
     }
 
     /// Binds a resource on a given stream, which may be repeating its request.
@@ -367,8 +367,8 @@ impl Manager {
         digest: Digest,
         handled: u32,
     ) -> Result<(SessionId, u64), Refusal> {
-        self.streams += 1;
-        let stream = StreamId(self.streams);
+        self.last_stream_id += 1;
+        let stream = StreamId(self.last_stream_id);
         let account = account.clone();
         let resume_frame = |request| {
             let account = account.clone();
@@ -395,7 +395,7 @@ impl Manager {
     }
 
     fn insert_resumed(&mut self, resumed: &ResumedSession) {
-        let mut session = Session::new(resumed.bound.clone(), StreamId(self.streams));
+        let mut session = Session::new(resumed.bound.clone(), StreamId(self.last_stream_id));
         session.accepted = resumed.accepted.0;
         session.received = resumed.delivered.0;
         session.received_messages = resumed.received_messages.clone();
@@ -557,7 +557,7 @@ impl Manager {
 
     /// How many announcements were sent.
     pub(super) fn times_announced(&self) -> u64 {
-        self.announcements
+        self.announcements_sent
     }
 
     /// How many of the session's frames are not accepted.

@@ -271,7 +271,7 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     /// Longer than the proposal timeout.
     const SYNC_DELAY: Duration = Duration::from_millis(5_500);
     /// Several proposal timeouts, but too short to trigger another quorum recovery.
-    const SLOW_FOR: Duration = Duration::from_secs(40);
+    const SLOWDOWN_DURATION: Duration = Duration::from_secs(40);
     let UserPair { world, mut manager, recipient_session, .. } = cluster_with_disks().await;
     let leads_meta = |name: &str| world.router(name).meta().is_some_and(|meta| meta.is_leader_now());
     let name = ROUTER_NAMES.into_iter().find(|name| !leads_meta(name)).expect("a router does not lead `meta`");
@@ -286,7 +286,7 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     })
     .await;
     world.disk(name).set_sync_latency(Some(SYNC_DELAY));
-    manager.process_frames_during("some time has passed", tokio::time::sleep(SLOW_FOR)).await;
+    manager.process_frames_during("some time has passed", tokio::time::sleep(SLOWDOWN_DURATION)).await;
     world.disk(name).set_sync_latency(None);
     manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
     // Longer than the timeout for unannounced sessions.

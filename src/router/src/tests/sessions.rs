@@ -22,7 +22,7 @@ use crate::shard::delivery::{Arrival, STANZAS_MAX, Unconfirmed};
 use crate::shard::leader::{QUEUED_MAX, ShardLeader, Work};
 use crate::shard::state::Command;
 
-const VERONA: &str = ROUTER_NAMES[0];
+const FIRST_ROUTER: &str = ROUTER_NAMES[0];
 
 fn juliet() -> BareJid {
     BareJid::parse("juliet@example.com").expect("a JID")
@@ -55,7 +55,7 @@ async fn wait_for_unavailable(manager: &mut Manager, session: SessionId, sender:
 async fn request_that_needs_a_commit_waits_for_quorum() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(VERONA).await;
+    let account = world.account_led_by(FIRST_ROUTER).await;
     let session = manager.bind_as(&account, None).await;
     ROUTER_NAMES[1..].iter().for_each(|name| world.network.partition(name));
     manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
@@ -73,7 +73,7 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let administration =
-        RouterAdministration { router: world.router(VERONA), database_description: std::sync::Arc::new(String::new) };
+        RouterAdministration { router: world.router(FIRST_ROUTER), database_description: std::sync::Arc::new(String::new) };
     let action = AccountAction::Create { password: Secret::from("secret") };
     let created = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
     assert_eq!(created, Ok(Outcome::Done));
@@ -161,7 +161,7 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
     let leader = |session: SessionId| {
-        world.router(VERONA).active_shard_leader(session.shard).expect("the router leads the shard")
+        world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the router leads the shard")
     };
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
     manager.close_stream(leaving);
@@ -184,14 +184,14 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
-    let verona = world.router(VERONA);
+    let first_router = world.router(FIRST_ROUTER);
     let guard =
-        first_frame_guard(&verona.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
+        first_frame_guard(&first_router.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
     let private_message =
         private_message.with_from(jid("coven@rooms.example.com/firstwitch")).with_to(jid("hecate@example.net"));
-    verona.route(RoutedStanza { stanza: Arc::new(private_message), ingress: None, guard });
+    first_router.route(RoutedStanza { stanza: Arc::new(private_message), ingress: None, guard });
     manager.assert_no_stanzas(sending).await;
 }
 
@@ -201,21 +201,21 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
     let world = World::three_routers().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let accounts = world.accounts_led_by(VERONA).await;
+    let accounts = world.accounts_led_by(FIRST_ROUTER).await;
     let sending = manager.bind_as(&accounts[0], None).await;
-    let verona = world.router(VERONA);
+    let first_router = world.router(FIRST_ROUTER);
     let leaders =
-        [0, 1].map(|at| verona.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
+        [0, 1].map(|at| first_router.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
     let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
     let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(sending).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
     for _ in 0..QUEUED_MAX {
-        verona.route(RoutedStanza { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
+        first_router.route(RoutedStanza { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
     }
     let frame = IngressId { session: sending, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    verona.route(RoutedStanza { stanza, ingress: Some(frame), guard });
+    first_router.route(RoutedStanza { stanza, ingress: Some(frame), guard });
     assert!(manager.next_stanza(sending).await.kind.is_error());
 }
 
@@ -242,7 +242,7 @@ async fn sweep_does_not_end_a_session_that_is_still_binding() {
     let world = world_with_accounts().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
     let record = shard_leader.state.read(|state| state.all_records().next().cloned()).expect("the session is bound");
     let key = record.session.key;
     let sweep_event =
@@ -314,7 +314,7 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let contact = manager.bind_available(&romeo(), "orchard").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
@@ -342,7 +342,7 @@ async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session(
         manager.receive_until(device, is_message).await;
     }
     let laptop = manager.bind_available(&juliet(), "laptop").await;
-    let shard_leader = world.router(VERONA).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(shard(&juliet())).expect("the only router leads");
     let key = SessionKey { number: devices[0].number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     manager.close_stream(devices[1]);
@@ -357,7 +357,7 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
     world.create_account(&juliet()).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(VERONA).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
     let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_holders)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
@@ -398,7 +398,7 @@ async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() 
     world.network.partition("cm-1");
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let administration =
-        RouterAdministration { router: world.router(VERONA), database_description: std::sync::Arc::new(String::new) };
+        RouterAdministration { router: world.router(FIRST_ROUTER), database_description: std::sync::Arc::new(String::new) };
     let action = AccountAction::CloseSessions { resource: None };
     let closed = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
     assert_eq!(closed, Ok(Outcome::Done));

@@ -61,7 +61,7 @@ mod tag {
 
 /// The fields to encode. Fields without explicit presence are omitted when empty.
 #[derive(PartialEq, Hash)]
-struct Fields<'a> {
+struct EnvelopeFields<'a> {
     kind: i32,
     texts: [(u32, Option<&'a [u8]>); 4],
     payload: Option<[(u32, &'a [u8]); 2]>,
@@ -81,8 +81,8 @@ impl WireEnvelope {
         Arc::ptr_eq(&self.envelope, &other.envelope)
     }
 
-    fn fields(&self) -> Fields<'_> {
-        Fields::of(&self.envelope)
+    fn fields(&self) -> EnvelopeFields<'_> {
+        EnvelopeFields::from_envelope(&self.envelope)
     }
 }
 
@@ -103,9 +103,9 @@ fn number_fields(stored_id: u64, dedup_key: DedupKey) -> [(u32, u64); 4] {
     ]
 }
 
-impl<'a> Fields<'a> {
-    fn of(envelope: &'a Envelope) -> Self {
-        Fields {
+impl<'a> EnvelopeFields<'a> {
+    fn from_envelope(envelope: &'a Envelope) -> Self {
+        EnvelopeFields {
             kind: stanza_type_to_proto(envelope.kind).into(),
             texts: [
                 (tag::FROM, envelope.from.as_ref().map(jid_bytes)),
@@ -121,7 +121,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-impl Fields<'_> {
+impl EnvelopeFields<'_> {
     fn write(&self, out: &mut impl BufMut) {
         if self.kind != 0 {
             encoding::int32::encode(tag::KIND, &self.kind, out);
@@ -268,7 +268,7 @@ fn read_field<T: Default, B: Buf>(
 
 impl From<Arc<Envelope>> for WireEnvelope {
     fn from(envelope: Arc<Envelope>) -> Self {
-        let length = Fields::of(&envelope).length();
+        let length = EnvelopeFields::from_envelope(&envelope).length();
         Self { envelope, length: Some(length), has_kind: true, has_bad_address: false }
     }
 }

@@ -21,7 +21,7 @@ const PONG_BACKLOG_MAX: usize = 64 * 1024;
 pub(super) struct Codec {
     pub(super) message_limit: usize,
     /// The received bytes of an incomplete frame.
-    partial: Vec<u8>,
+    partial_frame: Vec<u8>,
     /// The fragments of a message, while one is incomplete.
     fragments: Option<Vec<u8>>,
     /// Decoded stream bytes that the reader has not consumed yet.
@@ -52,7 +52,7 @@ impl Codec {
     }
 
     pub(super) fn receive(&mut self, bytes: &mut [u8]) {
-        let mut partial = std::mem::take(&mut self.partial);
+        let mut partial = std::mem::take(&mut self.partial_frame);
         let is_continued = !partial.is_empty();
         let input = if is_continued {
             partial.extend_from_slice(bytes);
@@ -64,8 +64,8 @@ impl Codec {
         while self.close_code.is_none() {
             match self.decode_frame(&mut input[at..]) {
                 Ok(Some(length)) => at += length,
-                Ok(None) if is_continued && at == 0 => return self.partial = partial,
-                Ok(None) => return self.partial = input[at..].to_vec(),
+                Ok(None) if is_continued && at == 0 => return self.partial_frame = partial,
+                Ok(None) => return self.partial_frame = input[at..].to_vec(),
                 Err((code, error)) => (self.close_code, self.error) = (Some(code), Some(error)),
             }
         }
@@ -192,7 +192,7 @@ mod tests {
             bytes.clone().chunks_mut(size).for_each(|chunk| codec.receive(chunk));
             assert_eq!(codec.decoded.trim_ascii(), b"<a>text</a>      <b/>");
             assert_eq!(codec.encoded, b"\x8a\x02hi");
-            assert_eq!((codec.partial.capacity(), codec.fragments, codec.close_code), (0, None, None));
+            assert_eq!((codec.partial_frame.capacity(), codec.fragments, codec.close_code), (0, None, None));
         }
     }
 

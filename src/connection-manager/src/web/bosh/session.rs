@@ -56,7 +56,7 @@ struct SentResponse {
     payload: Bytes,
     /// The number of live copies of the request, as in [`Request::attempts`].
     attempts: u32,
-    at: Instant,
+    sent_at: Instant,
 }
 
 #[derive(Debug)]
@@ -202,7 +202,7 @@ impl Session {
         self.acked = self.acked.map(|_| body.number("ack").unwrap_or(last_sent));
         let missing = self.acked.and_then(|acked| self.sent.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
         let report = missing
-            .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.at).as_millis().to_string())]);
+            .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
         self.next_rid += 1;
         let pause = body.number("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
         // §10: the responses to a pause have no payload.
@@ -279,7 +279,7 @@ impl Session {
         let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
         let Request { rid, reply, attempts } = request;
         let payload = body::payload_of(&response, payload.len());
-        self.sent.push_back(SentResponse { rid, response: response.clone(), payload, attempts, at: now });
+        self.sent.push_back(SentResponse { rid, response: response.clone(), payload, attempts, sent_at: now });
         self.prune_responses();
         self.last_response = now;
         send(reply, response);

@@ -17,7 +17,7 @@ use crate::raft::marks;
 use crate::raft::types::{Entry, log_id};
 
 const GROUP: GroupId = GroupId(3);
-const ENTRIES: u64 = 20;
+const ENTRY_COUNT: u64 = 20;
 const IDENTITY: &str = "id";
 
 fn entry(index: u64) -> Entry {
@@ -25,11 +25,11 @@ fn entry(index: u64) -> Entry {
     Entry { log_id: log_id(1, index), payload: openraft::EntryPayload::Normal(batch) }
 }
 
-/// A cleanly closed directory whose log holds [`ENTRIES`] durable entries, each in its own batch.
+/// A cleanly closed directory whose log holds [`ENTRY_COUNT`] durable entries, each in its own batch.
 async fn filled_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-    for index in 0..ENTRIES {
+    for index in 0..ENTRY_COUNT {
         disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
     }
     disk.stop().await;
@@ -41,9 +41,9 @@ async fn flushed_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     disk.write_identity(IDENTITY, b"node 1").await.unwrap();
-    for index in 0..ENTRIES {
+    for index in 0..ENTRY_COUNT {
         disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
-        if index == ENTRIES / 2 {
+        if index == ENTRY_COUNT / 2 {
             disk.flush_memtables().unwrap();
         }
     }
@@ -111,8 +111,8 @@ fn mark_offsets(bytes: &[u8]) -> Vec<usize> {
 #[tokio::test]
 async fn written_entries_survive_reopening_the_directory() {
     let directory = filled_directory().await;
-    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
-    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRY_COUNT as usize);
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRY_COUNT as usize);
 }
 
 #[tokio::test]
@@ -125,7 +125,7 @@ async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
         let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[offset] ^= 1 << (offset % 8));
         match count_entries(copy.path()).await {
             // The flipped bit is in the database's own metadata and has no effect, so all entries must be present.
-            Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {offset}"),
+            Ok(found) => assert_eq!(found, ENTRY_COUNT as usize, "byte {offset}"),
             Err(OpenError::Damaged { .. }) => {
                 refused += 1;
                 assert!(count_entries(copy.path()).await.is_err(), "byte {offset}: a second start");
@@ -151,7 +151,7 @@ async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity(
         let (identity, log) = (disk.read_identity(IDENTITY).unwrap(), disk.load(GROUP).unwrap());
         let context = format!("{}: {identity:?}, {} entries", file.display(), log.entries.len());
         match identity {
-            Some(_) => assert_eq!(log.entries.len(), ENTRIES as usize, "{context}"),
+            Some(_) => assert_eq!(log.entries.len(), ENTRY_COUNT as usize, "{context}"),
             None => assert!(log.entries.is_empty() && log.vote.is_none(), "{context}"),
         }
         disk.stop().await;
@@ -162,7 +162,7 @@ async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity(
 #[tokio::test]
 async fn corrupt_table_files_never_lose_entries_silently() {
     let directory = flushed_directory().await;
-    let tables: Vec<_> = files(directory.path()).into_iter().filter(|file| file.components().any(is_tables)).collect();
+    let tables: Vec<_> = files(directory.path()).into_iter().filter(|file| file.components().any(is_tables_directory)).collect();
     assert!(!tables.is_empty());
     let mut refused = 0;
     for table in tables {
@@ -174,7 +174,7 @@ async fn corrupt_table_files_never_lose_entries_silently() {
             bytes[offset] ^= 1 << (offset % 8);
             fs::write(copy.path().join(&table), bytes).unwrap();
             match count_entries(copy.path()).await {
-                Ok(found) => assert_eq!(found, ENTRIES as usize, "byte {offset} of {}", table.display()),
+                Ok(found) => assert_eq!(found, ENTRY_COUNT as usize, "byte {offset} of {}", table.display()),
                 Err(_) => refused += 1,
             }
         }
@@ -183,7 +183,7 @@ async fn corrupt_table_files_never_lose_entries_silently() {
 }
 
 /// Whether a path component is the directory of the tables that the database flushes its journal to.
-fn is_tables(part: std::path::Component<'_>) -> bool {
+fn is_tables_directory(part: std::path::Component<'_>) -> bool {
     part.as_os_str() == "tables"
 }
 
@@ -191,7 +191,7 @@ fn is_tables(part: std::path::Component<'_>) -> bool {
 async fn zeroed_sector_in_durable_batches_fails_the_open() {
     let directory = filled_directory().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
-    let middle = mark_offsets(&bytes)[ENTRIES as usize / 2] / 512 * 512;
+    let middle = mark_offsets(&bytes)[ENTRY_COUNT as usize / 2] / 512 * 512;
     let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle..middle + 512].fill(0));
     assert!(matches!(count_entries(copy.path()).await, Err(OpenError::Damaged { .. })));
 }
@@ -200,7 +200,7 @@ async fn zeroed_sector_in_durable_batches_fails_the_open() {
 async fn a_damaged_directory_stays_refused() {
     let directory = filled_directory().await;
     let bytes = fs::read(journal(directory.path())).unwrap();
-    let middle = mark_offsets(&bytes)[ENTRIES as usize / 2];
+    let middle = mark_offsets(&bytes)[ENTRY_COUNT as usize / 2];
     let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle + 3] ^= 1);
     for _ in 0..2 {
         assert!(matches!(count_entries(copy.path()).await, Err(OpenError::Damaged { .. })));
@@ -256,5 +256,5 @@ async fn groups_do_not_see_each_others_entries() {
         disk.group(other).write(vec![Change::append(&entry(0))], Waiter::None).await.unwrap();
     }
     disk.stop().await;
-    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRIES as usize);
+    assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRY_COUNT as usize);
 }

@@ -20,7 +20,7 @@ async fn install(machine: &mut StateMachine<RecordingMachine>, index: u64) {
 }
 
 /// The snapshot at index 5 is built during or after the installation of the one at index 9.
-async fn race(machine: &mut StateMachine<RecordingMachine>, is_concurrent: bool) {
+async fn race_build_against_install(machine: &mut StateMachine<RecordingMachine>, is_concurrent: bool) {
     install(machine, 5).await;
     let mut builder = machine.get_snapshot_builder().await;
     if is_concurrent {
@@ -36,11 +36,11 @@ async fn race(machine: &mut StateMachine<RecordingMachine>, is_concurrent: bool)
 async fn an_older_snapshot_never_replaces_a_newer_one() {
     for is_concurrent in [false, true] {
         let replica = || Arc::new(Replica::new(RecordingMachine::default()));
-        race(&mut StateMachine::in_memory(replica()), is_concurrent).await;
+        race_build_against_install(&mut StateMachine::in_memory(replica()), is_concurrent).await;
 
         let directory = tempfile::tempdir().unwrap();
         let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-        race(&mut StateMachine::on_disk(replica(), disk.group(GROUP), None), is_concurrent).await;
+        race_build_against_install(&mut StateMachine::on_disk(replica(), disk.group(GROUP), None), is_concurrent).await;
         assert_eq!(disk.load(GROUP).unwrap().snapshot.unwrap().meta.last_log_id, Some(log_id(1, 9)));
     }
 }

@@ -38,7 +38,7 @@ use self::csi::CsiBuffer;
 use self::inbox::Inbox;
 use self::limits::SlowReader;
 use self::mailbox::Mailbox;
-use self::outbox::{ByMessage, ReleasedGuards, is_to_bare_jid};
+use self::outbox::{MapByMessagePointer, ReleasedGuards, is_to_bare_jid};
 use crate::routing::AckGuard;
 use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
@@ -315,7 +315,7 @@ impl Delivery {
     pub fn share_messages(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
-        let mut holders: ByMessage<usize> = ByMessage::new();
+        let mut holders: MapByMessagePointer<usize> = MapByMessagePointer::new();
         for Mailbox { outbox, .. } in keys.iter().filter_map(|key| sessions.get(&key.number)) {
             for stanza in outbox.sent().chain(outbox.unsent()).filter(|stanza| is_to_bare_jid(stanza)) {
                 *holders.entry(Arc::as_ptr(stanza)).or_default() += 1;
@@ -419,7 +419,7 @@ fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
 
 /// Merges another session's messages into `shared`, each once, keeping both orders (P3).
 fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) {
-    let positions: ByMessage<usize> =
+    let positions: MapByMessagePointer<usize> =
         shared.iter().enumerate().map(|(position, it)| (Arc::as_ptr(it), position)).collect();
     let (mut others, mut taken, mut unique) = (std::mem::take(shared).into_iter(), 0, Vec::new());
     for stanza in mailbox {
@@ -445,7 +445,7 @@ fn transfer_responsibility(
     sessions: &mut HashMap<u64, Mailbox>,
 ) {
     let messages = undelivered.iter_mut().filter(|it| is_rerouted_on_session_end(&it.stanza));
-    let mut counts: ByMessage<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
+    let mut counts: MapByMessagePointer<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
     if counts.is_empty() {
         return;
     }

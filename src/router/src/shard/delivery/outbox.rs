@@ -42,7 +42,7 @@ pub struct Unconfirmed {
 }
 
 /// A map keyed by a message's address in memory, which all sessions' copies of that message share.
-pub type ByMessage<T> = BTreeMap<*const Envelope, T>;
+pub type MapByMessagePointer<T> = BTreeMap<*const Envelope, T>;
 
 /// Whether a stanza is rerouted if its session ends without receiving it.
 pub fn is_rerouted_on_session_end(stanza: &Envelope) -> bool {
@@ -205,7 +205,7 @@ impl Outbox {
     }
 
     /// Takes over responsibility for an ended session's `undelivered` messages that are also in this outbox.
-    pub fn inherit_responsibility(&mut self, undelivered: &mut ByMessage<&mut usize>) {
+    pub fn inherit_responsibility(&mut self, undelivered: &mut MapByMessagePointer<&mut usize>) {
         for it in &mut self.stanzas {
             if let Some(other_holders) = undelivered.get_mut(&Arc::as_ptr(&it.stanza)) {
                 **other_holders = usize::max(**other_holders, 1);
@@ -215,7 +215,7 @@ impl Outbox {
     }
 
     /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
-    pub fn share_messages(&mut self, holders: &ByMessage<usize>) -> Vec<Arc<Envelope>> {
+    pub fn share_messages(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
             if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_holders < *holders) {
@@ -327,7 +327,7 @@ impl Outbox {
             return ReleasedGuards::new();
         }
         let is_duplicate =
-            |stanza: &Envelope| match (BroadcastEntry::of(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
+            |stanza: &Envelope| match (BroadcastEntry::from_envelope(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
                 _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
                 (Some(entry), true) => high_water_marks.covers(entry),
                 (Some(entry), false) => high_water_marks.is_stale(stanza, entry),

@@ -23,7 +23,7 @@ pub struct SettledCounts {
     /// The last frame accepted from the client.
     pub accepted: Sequence,
     /// The last frame sent to the client.
-    pub sent: Sequence,
+    pub last_sent_to_client: Sequence,
     /// The last frame that the client confirmed.
     pub confirmed: Sequence,
 }
@@ -75,7 +75,7 @@ impl Delivery {
         let mailbox = sessions.as_ref()?.get(&key.number)?;
         let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
         let (sent, confirmed) = mailbox.outbox.progress()?;
-        Some(SettledCounts { accepted: inbox.accepted(), sent, confirmed })
+        Some(SettledCounts { accepted: inbox.accepted(), last_sent_to_client: sent, confirmed })
     }
 
     /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.

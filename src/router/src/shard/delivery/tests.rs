@@ -578,7 +578,7 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     {
         delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
-    let high_water_marks = HighWaterMarks(BroadcastEntry::of(&groupchat("a", 11, none)).into_iter().collect());
+    let high_water_marks = HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("a", 11, none)).into_iter().collect());
     delivery.on_announced(
         KEY,
         link.clone(),
@@ -611,7 +611,7 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
         delivery.deliver(&[KEY], &groupchat(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     let high_water_marks =
-        HighWaterMarks(BroadcastEntry::of(&groupchat("last", 10, Flags::default())).into_iter().collect());
+        HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("last", 10, Flags::default())).into_iter().collect());
     delivery.on_announced(
         KEY,
         link.clone(),

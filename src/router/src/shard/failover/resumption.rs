@@ -278,7 +278,7 @@ impl Failover {
         let Some(old_record) = self.state.read(|state| state.record(key).cloned()) else {
             return resume.refuse_missing(self, account);
         };
-        if let Err(too_many) = counters.acknowledge(resume.handled, settled.sent.0) {
+        if let Err(too_many) = counters.acknowledge(resume.handled, settled.last_sent_to_client.0) {
             // The client has left the old stream in any case.
             self.detach(account, key).await;
             self.delivery.on_stream_ended(key);

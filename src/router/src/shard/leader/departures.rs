@@ -75,7 +75,7 @@ impl ShardLeader {
 
     /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes those whose contacts
     /// have been notified from the replicated state.
-    pub fn sweep_departed(self: &Arc<Self>) {
+    pub fn clean_up_ended_sessions(self: &Arc<Self>) {
         let departed: Vec<_> =
             self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());
         let mut notified = Vec::new();

@@ -43,7 +43,7 @@ const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 /// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
 const OPAQUE_IDS_LEVEL: u32 = 6;
 /// The feature level at which every router can read session slots. Below it they stay unset.
-const SLOTS_LEVEL: u32 = 6;
+const SESSION_SLOTS_FEATURE_LEVEL: u32 = 6;
 /// The feature level at which every router knows [`Flags::TO_ACCOUNTS`]. An older router would skip the accounts that are offline.
 const SHARED_REQUESTS_LEVEL: u32 = 7;
 
@@ -180,7 +180,7 @@ impl SessionPorts for ShardPorts<'_> {
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
         if matches!(change, SessionChange::Slot(slot, _) if slot != FLAG_SLOT)
-            && self.leader.router.feature_level() < SLOTS_LEVEL
+            && self.leader.router.feature_level() < SESSION_SLOTS_FEATURE_LEVEL
         {
             return Ok(self.leader.state.session(key));
         }

@@ -103,7 +103,7 @@ impl Manager {
             let term = self.term(id.shard);
             let session = self.sessions.get_mut(&id).expect("the session exists");
             session.announced_term = Some(term);
-            self.announcements += 1;
+            self.announcements_sent += 1;
             let announce = ToRouter::Announce {
                 term,
                 session: id,
@@ -196,7 +196,7 @@ impl Manager {
         }
         session.received += 1;
         session.received_messages.record_stanza(stanza);
-        if let Some(entry) = BroadcastEntry::of(stanza) {
+        if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
             session.high_water_marks.record_stanza(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());

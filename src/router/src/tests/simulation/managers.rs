@@ -14,7 +14,7 @@ use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 use crate::tests::world::{HOST, Network, ROUTER_NAMES};
 
 /// An interval that is longer than any run.
-const NEVER: Duration = Duration::from_secs(86_400);
+const LONGER_THAN_ANY_RUN: Duration = Duration::from_secs(86_400);
 
 /// The simulation's connection managers. Their numbers are never reused.
 pub(super) struct Managers {
@@ -47,7 +47,7 @@ impl Managers {
             ..Config::new(vec![HOST.to_owned()], self.certificates.path().join("tls"))
         };
         // A reload would read the files on another thread, whose timing the seed does not control.
-        config.tls.reload_every = NEVER;
+        config.tls.reload_every = LONGER_THAN_ANY_RUN;
         config.resumption.timeout = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
         self.handles.push(Some(
