@@ -196,7 +196,8 @@ impl AckGuard {
         }
     }
 
-    /// Whether the frame's leader has been active for `time` without a break, or has ended.
+    /// Whether the shard leader that received the frame has been continuously active for at least `time`. Also `true` if that
+    /// leadership has ended, or if the frame did not come from a session or peer.
     pub fn has_origin_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {

@@ -282,8 +282,8 @@ impl Session {
 
     /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
     ///
-    /// Only an acceptance from the router that the session is attached to counts. A new leader continues after the accepted position in the
-    /// announcement, so a late acceptance from an earlier leader would leave a gap in the new leader's input.
+    /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted one that the
+    /// session announced. A late ack from the old leader would drop some of those frames before they are retransmitted.
     pub(super) fn accept(
         self: &Arc<Self>,
         epoch: Epoch,

@@ -32,7 +32,7 @@ impl Failover {
                 return;
             }
             for Checkpoint { key, .. } in checkpoints {
-                // The manager may have come back meanwhile.
+                // If the session's manager reconnected during the proposal, the checkpoint is stale. `Event::Attach` discards it.
                 if !self.delivery.mark_checkpoint_saved(*key)
                     && let Some(account) = self.state.account_of(*key)
                 {
