@@ -55,7 +55,7 @@ impl TrustStore {
 
     /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
     pub(super) fn verify(&self, chain: &Chain, domain: &str) -> Result<(), String> {
-        let (leaf, intermediates) = chain.split_first().ok_or("there is none")?;
+        let (leaf, intermediates) = chain.split_first().ok_or("no certificate was presented")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
         let name = ServerName::try_from(domain_to_ascii(domain)).map_err(|error| error.to_string())?;
         match verifier.verify_server_cert(leaf, intermediates, &name, &[], UnixTime::now()) {
