@@ -101,11 +101,11 @@ fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
         (true, ..) => bad_request(
             ErrorType::Modify,
             detail("conflicting-fields").with_children(["all", "q"].map(|name| detail("var").with_text(name))),
-            "The fields all and q cannot be combined.",
+            "Search by keyword (q) or list all channels (all), but not both.",
         ),
         (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
         (false, false, _) => {
-            bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Fill in the field all or q.")
+            bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Enter search terms (q) or request all channels (all).")
         }
     }
 }

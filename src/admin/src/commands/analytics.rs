@@ -25,7 +25,7 @@ pub(super) fn register(registry: &mut Registry) {
         "analytics.refresh",
         "POST /domains/{domain}/analytics/refresh",
         Operator,
-        "Refresh. Updates today's figures now. Storage follows in the background.",
+        "Refresh. Updates today's figures now. Storage use is measured in the background.",
         refresh,
     );
 }

@@ -20,14 +20,14 @@ use crate::types::{Domain, Done, Page, Password, done};
 const PROVIDERS: &str = "authentication.providers";
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("ldap.show", "GET /domains/{domain}/ldap", Administrator, "Directory", |call, domain| {
+    registry.add("ldap.show", "GET /domains/{domain}/ldap", Administrator, "Directory. Shows the domain's LDAP settings.", |call, domain| {
         show::<LdapForm>(call, domain, ldap::NAME)
     });
     registry.add(
         "ldap.configure",
         "PATCH /domains/{domain}/ldap",
         Administrator,
-        "Edit directory. Fields that are left out keep their values.",
+        "Edit directory. Omitted fields keep their values.",
         configure_ldap,
     );
     registry.add(
@@ -46,7 +46,7 @@ pub(super) fn register(registry: &mut Registry) {
         "oidc.configure",
         "PATCH /domains/{domain}/oidc",
         Administrator,
-        "Edit provider. Fields that are left out keep their values.",
+        "Edit provider. Omitted fields keep their values.",
         configure_oidc,
     );
     registry.add(

@@ -21,7 +21,7 @@ use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, Time, do
 pub(super) fn register(registry: &mut Registry) {
     registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
     registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count);
-    registry.add("session.show", "GET /sessions/{session}", Viewer, "Session", show);
+    registry.add("session.show", "GET /sessions/{session}", Viewer, "Session. Shows one session's details.", show);
     registry.add(
         "session.close",
         "DELETE /sessions/{session}",
@@ -65,7 +65,7 @@ pub(crate) struct Filter {
     pub(super) domain: Option<Domain>,
     /// Only this account's sessions.
     pub(super) account: Option<Account>,
-    /// The beginning of the address.
+    /// Only sessions whose address starts with this text.
     pub(super) search: Option<String>,
     /// Only sessions that are away, or only those that are not.
     pub(super) away: Option<bool>,

@@ -23,15 +23,15 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("user.list", "GET /users", Viewer, "Users", list);
     registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count);
     registry.add("user.add", "POST /users", UserManager, "Create user", add);
-    registry.add("user.show", "GET /users/{account}", Viewer, "Account", show);
+    registry.add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show);
     registry.add(
         "user.update",
         "PATCH /users/{account}",
         UserManager,
-        "Edit user. Fields that are left out stay.",
+        "Edit user. Omitted fields keep their values.",
         update,
     );
-    registry.add("user.properties", "GET /users/{account}/properties", Viewer, "Properties", properties);
+    registry.add("user.properties", "GET /users/{account}/properties", Viewer, "Properties. Shows the account's custom key-value pairs.", properties);
     registry.add(
         "user.set-properties",
         "PUT /users/{account}/properties",
@@ -60,7 +60,7 @@ pub(super) fn register(registry: &mut Registry) {
         "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.",
         set_provider,
     );
-    registry.add("user.unlock", "DELETE /users/{account}/lock", UserManager, "Unlock", unlock).effect = Effect::Change;
+    registry.add("user.unlock", "DELETE /users/{account}/lock", UserManager, "Unlock. Lets the account log in again.", unlock).effect = Effect::Change;
     registry.add(
         "user.remove",
         "DELETE /users/{account}",
@@ -261,8 +261,8 @@ enum Provider {
 struct NewProvider {
     /// The account, as user@domain.
     account: Account,
-    /// The provider that owns it from now on. Its user of that name gets the account, with its data and its granted role.
-    /// A role from the earlier provider's groups ends.
+    /// The account's new authentication provider. Its user with the same name takes over the account's data and granted role.
+    /// A role that came from the previous provider's groups is revoked.
     provider: Provider,
     /// The new password, for the provider internal.
     password: Option<Password>,

@@ -12,12 +12,12 @@ use super::KEY;
 use crate::entity::parse_stored_xml;
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile", profile);
+    declarations.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile. Shows the name and contact details from the account's vCard.", profile);
     declarations.command(
         "user.set-profile",
         "PUT /users/{account}/profile",
         UserManager,
-        "Edit profile. Fields that are left out are cleared.",
+        "Edit profile. Omitted fields are cleared.",
         set_profile,
     );
     declarations.command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);

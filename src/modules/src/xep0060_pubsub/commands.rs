@@ -24,8 +24,8 @@ const PREFIX: &str = "pubsub#";
 pub(super) fn declare(declarations: &mut Declarations) {
     declarations.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
     declarations.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
-    declarations.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node", get);
-    let text = "Edit node. Fields that are left out stay.";
+    declarations.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node. Shows one node's configuration.", get);
+    let text = "Edit node. Omitted fields keep their values.";
     declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
     declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
     declarations.command(
@@ -35,12 +35,12 @@ pub(super) fn declare(declarations: &mut Declarations) {
         "Configure node",
         configure,
     );
-    declarations.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change", set);
+    declarations.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change. Changes one of the node's settings.", set);
     declarations.command(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
-        "Affiliations",
+        "Affiliations. Lists the addresses that are affiliated with the node.",
         affiliations,
     );
     declarations.command(
@@ -54,7 +54,7 @@ pub(super) fn declare(declarations: &mut Declarations) {
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
-        "Subscriptions",
+        "Subscriptions. Lists the node's subscribers.",
         subscriptions,
     );
     declarations

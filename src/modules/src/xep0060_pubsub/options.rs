@@ -61,7 +61,7 @@ const FIELDS: &[(&str, Kind, &str, &str)] = &[
     ("children",                 Kind::Unsupported,   "0",     ""),
     ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
     ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
-    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Recipient of replies (publisher also reveals each item's publisher)"),
+    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Who receives replies (choosing publisher shows who published each item)"),
     ("node_type",                Kind::Choice(&["leaf"]), "leaf", "Node type"),
 ];
 

@@ -11,7 +11,7 @@ use crate::Account;
 pub struct Config {
     /// Enables the service. Personal nodes are `modules.pep`.
     pub enabled: bool,
-    /// The service's domain is this, a dot, and the host's domain.
+    /// The service's subdomain. For example, `pubsub` on the host `example.org` gives `pubsub.example.org`.
     pub subdomain: String,
     /// Who may create nodes.
     pub creation: Creation,

@@ -202,7 +202,7 @@ impl QueryHandler {
             return Ok(());
         }
         if ids.len() > IDS_MAX {
-            let text = format!("more than {IDS_MAX} ids");
+            let text = format!("A query can request at most {IDS_MAX} message ids.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let expected_count = ids.len() as u64;

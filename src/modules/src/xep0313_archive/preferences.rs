@@ -132,7 +132,7 @@ impl IqHandler for PreferencesHandler {
 impl PreferencesHandler {
     async fn set(&self, context: &mut Context<'_>, preferences: Preferences) -> Result<(), StanzaError> {
         if preferences.always.len() + preferences.never.len() > self.addresses_max {
-            let text = format!("more than {} addresses", self.addresses_max);
+            let text = format!("Archiving preferences can list at most {} addresses.", self.addresses_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let value = preferences.to_element().to_bytes("");

@@ -45,14 +45,15 @@ pub struct Federation {
     pub stanza: Size,
     /// Stanzas per second and stream, with a burst of twice as many. Beyond that, the stream is read more slowly.
     pub stanzas_per_second: f64,
-    /// Bytes per second and stream, likewise.
+    /// Bytes per second and stream, with a burst of twice as many. Beyond that, the stream is read more slowly.
     pub bytes_per_second: Size,
     /// How long a message waits for an unreachable server before its sender gets `remote-server-timeout`.
     pub queue_timeout: Period,
     /// Most messages that wait for one server or component. One sender can have half of them. Further ones are refused with
     /// `resource-constraint`.
     pub queue_messages: u64,
-    /// Most bytes of those messages, likewise.
+    /// Largest total size of the messages that wait for one server or component. One sender can use half of it. Further messages
+    /// are refused with `resource-constraint`.
     pub queue_size: Size,
     /// Time without a stanza after which a stream is closed.
     pub idle_timeout: Period,

@@ -20,7 +20,7 @@ pub struct Proxy {
     pub listen: Vec<SocketAddr>,
     /// The name or IP address at which clients reach them. Default: the first virtual host's domain.
     pub public_host: Option<String>,
-    /// The port there. Default: that of the first listen address.
+    /// The port that clients connect to at `public_host`. Default: the port of the first listen address.
     pub public_port: Option<u16>,
 }
 

@@ -209,7 +209,8 @@ pub struct Clients {
     /// How long a disconnected client can resume its session (XEP-0198), at any connection manager. Until then it stays online for
     /// its contacts, and its stanzas are queued in memory. `"0s"` disables resumption.
     pub resume_timeout: Period,
-    /// The same for a session with push notifications, which stays in its rooms meanwhile. Routers read this key.
+    /// How long a disconnected client with push notifications can resume its session. It stays in its rooms until then.
+    /// Routers read this key.
     pub push_resume_timeout: Period,
     /// The `host:port` at which clients are told to resume. Default: none, so they reconnect as usual.
     pub resume_location: Option<String>,

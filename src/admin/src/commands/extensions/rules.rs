@@ -13,23 +13,23 @@ use crate::registry::{Call, Registry};
 use crate::types::{Domain, Done, Listing, Page, Saved, keep_missing_fields, saved};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("rule.list", "GET /rules", Operator, "Rules", list);
+    registry.add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list);
     let text = "Add rule. A stanza must meet all its conditions.";
     registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
-    registry.add("rule.get", "GET /rules/{name}", Operator, "Rule", |call: Call, Named { name }| async move {
+    registry.add("rule.get", "GET /rules/{name}", Operator, "Rule. Shows one rule's conditions and action.", |call: Call, Named { name }| async move {
         find(&call, &name)
     });
     registry.add(
         "rule.update",
         "PATCH /rules/{name}",
         Administrator,
-        "Edit rule. Fields that are left out stay.",
+        "Edit rule. Omitted fields keep their values.",
         update_rule,
     );
     registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
-    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable", set_enabled::<Rules, true>);
-    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable", set_enabled::<Rules, false>);
-    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove", remove::<Rules>);
+    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable. Turns the rule on.", set_enabled::<Rules, true>);
+    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable. Turns the rule off and keeps its settings.", set_enabled::<Rules, false>);
+    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove. Deletes the rule.", remove::<Rules>);
 }
 
 struct Rules;

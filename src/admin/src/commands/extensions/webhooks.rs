@@ -18,7 +18,7 @@ use crate::types::{
 };
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("webhook.list", "GET /webhooks", Administrator, "Webhooks", list);
+    registry.add("webhook.list", "GET /webhooks", Administrator, "Webhooks. Lists the webhooks, with counts of pending and failed deliveries.", list);
     registry.add(
         "webhook.add",
         "POST /webhooks",
@@ -26,8 +26,8 @@ pub(super) fn register(registry: &mut Registry) {
         "Add webhook. A generated secret is shown only once.",
         create,
     );
-    registry.add("webhook.get", "GET /webhooks/{name}", Administrator, "Webhook", get);
-    let text = "Edit webhook. Fields that are left out stay.";
+    registry.add("webhook.get", "GET /webhooks/{name}", Administrator, "Webhook. Shows one webhook's settings.", get);
+    let text = "Edit webhook. Omitted fields keep their values.";
     registry.add("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.add("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
@@ -44,18 +44,18 @@ pub(super) fn register(registry: &mut Registry) {
         "webhook.enable",
         "POST /webhooks/{name}/enable",
         Administrator,
-        "Enable",
+        "Enable. Turns the webhook on.",
         set_enabled::<Webhooks, true>,
     );
     registry.add(
         "webhook.disable",
         "POST /webhooks/{name}/disable",
         Administrator,
-        "Disable",
+        "Disable. Turns the webhook off and keeps its settings.",
         set_enabled::<Webhooks, false>,
     );
     registry.add("webhook.remove", "DELETE /webhooks/{name}", Administrator, "Remove. Its queue is deleted.", delete);
-    registry.add("webhook.deliveries", "GET /webhooks/{name}/deliveries", Administrator, "Deliveries", deliveries);
+    registry.add("webhook.deliveries", "GET /webhooks/{name}/deliveries", Administrator, "Deliveries. Lists the webhook's deliveries and their status.", deliveries);
     registry.add(
         "webhook.retry",
         "POST /webhooks/{name}/retries",
