@@ -16,7 +16,7 @@ use crate::Health;
 
 /// State shared by the handlers.
 #[derive(Clone)]
-struct Shared {
+struct MonitoringState {
     health: Health,
     registry: Arc<Registry>,
 }
@@ -36,11 +36,11 @@ pub async fn serve(
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
         .route("/metrics", get(metrics))
-        .with_state(Shared { health, registry });
+        .with_state(MonitoringState { health, registry });
     axum::serve(listener, routes).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
-async fn ready(State(shared): State<Shared>, Query(query): Query<Vec<(String, String)>>) -> (StatusCode, String) {
+async fn ready(State(shared): State<MonitoringState>, Query(query): Query<Vec<(String, String)>>) -> (StatusCode, String) {
     let excluded: Vec<_> =
         query.iter().filter(|(name, _)| name == "exclude").map(|(_, check)| check.as_str()).collect();
     let (ready, text) = shared.health.report(&excluded);
@@ -48,7 +48,7 @@ async fn ready(State(shared): State<Shared>, Query(query): Query<Vec<(String, St
 }
 
 /// Serves OpenMetrics, which has exemplars, to scrapers that ask for it, and Prometheus' text format to all others.
-async fn metrics(State(shared): State<Shared>, headers: HeaderMap) -> Response {
+async fn metrics(State(shared): State<MonitoringState>, headers: HeaderMap) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut text = String::new();
     match encode(&mut text, &shared.registry) {

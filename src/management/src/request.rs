@@ -48,7 +48,7 @@ impl Call {
 
 /// Registers `responder` for requests of type `R` to the host and its accounts.
 pub fn register<R: Request>(hooks: &mut Hooks, responder: Arc<dyn Respond<R>>) {
-    hooks.admin(R::NAME, Arc::new(Adapter(responder)));
+    hooks.admin(R::NAME, Arc::new(IqHandlerAdapter(responder)));
 }
 
 /// Answers a request of type `R` in [`Service::administer`](vesta_engine::service::Service::administer).
@@ -57,10 +57,10 @@ pub async fn answer<R: Request>(responder: &dyn Respond<R>, context: &mut Contex
     Ok(Some(encode(R::NAME, &responder.respond(context, request).await)))
 }
 
-struct Adapter<R: Request>(Arc<dyn Respond<R>>);
+struct IqHandlerAdapter<R: Request>(Arc<dyn Respond<R>>);
 
 #[async_trait]
-impl<R: Request> IqHandler for Adapter<R> {
+impl<R: Request> IqHandler for IqHandlerAdapter<R> {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         answer(&*self.0, context, &request.payload()?).await
     }

@@ -59,8 +59,8 @@ pub struct LastActivity {
 
 /// The stored record of an account: when its last available resource went offline, and its status text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Record {
-    at: Timestamp,
+struct ActivityRecord {
+    last_active_at: Timestamp,
     status: Option<String>,
 }
 
@@ -94,7 +94,7 @@ impl Module for LastActivity {
 impl IqHandler for LastActivity {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let last = match request.scope {
-            Scope::Server => Record { at: self.started_at, status: None }.into_response(context.now()),
+            Scope::Server => ActivityRecord { last_active_at: self.started_at, status: None }.into_response(context.now()),
             Scope::OwnAccount => account_last_activity(context).await?,
             Scope::OtherAccount if context.presence_is_visible_to(request.from).await? => {
                 account_last_activity(context).await?
@@ -113,7 +113,7 @@ impl Hook<SessionUnavailable> for LastActivity {
             return Flow::Continue;
         }
         let status = status_of(&event.stanza).map(|status| truncate(status, self.status_bytes_max));
-        let record = Record { at: context.now(), status };
+        let record = ActivityRecord { last_active_at: context.now(), status };
         let change = Change::DataPut { key: KEY.into(), value: record.to_bytes() };
         if let Err(error) = context.write(vec![change]).await {
             tracing::warn!(account = %context.account.jid, %error, "cannot record the last activity; check the database");
@@ -128,7 +128,7 @@ async fn account_last_activity(context: &Context<'_>) -> Result<last_activity::L
         return Ok(last_activity::LastActivity { seconds: 0, status: None });
     }
     let stored = context.store().data(&context.account.jid, KEY).await?;
-    let record = stored.and_then(|bytes| Record::from_bytes(&bytes)).ok_or(Condition::ItemNotFound)?;
+    let record = stored.and_then(|bytes| ActivityRecord::from_bytes(&bytes)).ok_or(Condition::ItemNotFound)?;
     Ok(record.into_response(context.now()))
 }
 
@@ -150,27 +150,27 @@ fn truncate(mut text: String, bytes_max: usize) -> String {
     text
 }
 
-impl Record {
+impl ActivityRecord {
     /// The response to a query at time `now`.
     fn into_response(self, now: Timestamp) -> last_activity::LastActivity {
-        last_activity::LastActivity { seconds: now.0.saturating_sub(self.at.0) / 1000, status: self.status }
+        last_activity::LastActivity { seconds: now.0.saturating_sub(self.last_active_at.0) / 1000, status: self.status }
     }
 
     /// Encodes the record as `milliseconds` or `milliseconds status`.
     fn to_bytes(&self) -> Bytes {
         match &self.status {
-            Some(status) => format!("{} {status}", self.at.0).into(),
-            None => self.at.0.to_string().into(),
+            Some(status) => format!("{} {status}", self.last_active_at.0).into(),
+            None => self.last_active_at.0.to_string().into(),
         }
     }
 
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(bytes).ok()?;
-        let (at, status) = match text.split_once(' ') {
-            Some((at, status)) => (at, Some(status.to_owned())),
+        let (last_active_at, status) = match text.split_once(' ') {
+            Some((last_active_at, status)) => (last_active_at, Some(status.to_owned())),
             None => (text, None),
         };
-        Some(Self { at: Timestamp(at.parse().ok()?), status })
+        Some(Self { last_active_at: Timestamp(last_active_at.parse().ok()?), status })
     }
 }
 
@@ -279,9 +279,9 @@ mod tests {
     #[test]
     fn record_round_trips_through_bytes() {
         for status in [None, Some("Heading Home, 3 o'clock".to_owned())] {
-            let record = Record { at: Timestamp(1_166_549_999_500), status };
-            assert_eq!(Record::from_bytes(&record.to_bytes()), Some(record));
+            let record = ActivityRecord { last_active_at: Timestamp(1_166_549_999_500), status };
+            assert_eq!(ActivityRecord::from_bytes(&record.to_bytes()), Some(record));
         }
-        assert_eq!(Record::from_bytes(b"yesterday"), None);
+        assert_eq!(ActivityRecord::from_bytes(b"yesterday"), None);
     }
 }

@@ -41,7 +41,7 @@ pub(crate) struct ErasureScope<'a> {
 
 impl<'a> ErasureScope<'a> {
     /// The caller's scope. A caller with an account must not pseudonymize actors: it could be the erased administrator's second account.
-    pub(crate) fn of(caller: &'a Caller) -> Self {
+    pub(crate) fn for_caller(caller: &'a Caller) -> Self {
         Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
     }
 

@@ -31,21 +31,21 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Range {
+struct DayRange {
     /// The domain to report on.
     domain: Domain,
     /// How many days to include, at most 3660. Default: 30.
     days: Option<u16>,
 }
 
-impl Range {
+impl DayRange {
     fn first_day(&self) -> u64 {
         now() / DAY_MS + 1 - u64::from(self.days.unwrap_or(30).clamp(1, 3660))
     }
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Figures {
+struct DailyFigures {
     day: Day,
     daily_active: u64,
     /// Accounts with a session in the 30 days up to this one.
@@ -60,13 +60,13 @@ struct Figures {
     storage: u64,
 }
 
-async fn daily(call: Call, range: Range) -> Result<Page<Figures>> {
+async fn daily(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
     call.check_host(range.domain.as_str())?;
     let first = range.first_day();
     let values = call.store.daily_figures(range.domain.as_str(), first).await?;
     let figures = |day| {
         let value = |metric: &str| values.get(&(day, metric.to_owned())).copied().unwrap_or(0);
-        Figures {
+        DailyFigures {
             day: Day(day),
             daily_active: value("daily_active"),
             monthly_active: value("monthly_active"),
@@ -81,28 +81,28 @@ async fn daily(call: Call, range: Range) -> Result<Page<Figures>> {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Room {
+struct RoomActivity {
     #[schemars(extend("format" = "room"))]
     room: String,
     messages: u64,
 }
 
-async fn rooms(call: Call, range: Range) -> Result<Page<Room>> {
+async fn rooms(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
     call.check_host(range.domain.as_str())?;
     let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
-    Ok(rooms.into_iter().map(|(room, messages)| Room { room, messages }).collect())
+    Ok(rooms.into_iter().map(|(room, messages)| RoomActivity { room, messages }).collect())
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Client {
+struct ClientUsage {
     client: String,
     users: u64,
 }
 
-async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Client>> {
+async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<ClientUsage>> {
     call.check_host(domain.as_str())?;
     let clients = call.store.client_counts(domain.as_str()).await?;
-    Ok(clients.into_iter().map(|(client, users)| Client { client, users }).collect())
+    Ok(clients.into_iter().map(|(client, users)| ClientUsage { client, users }).collect())
 }
 
 async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {

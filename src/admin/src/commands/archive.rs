@@ -51,7 +51,7 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Query {
+struct ArchiveSearch {
     /// The domain whose archive is searched.
     domain: Domain,
     /// Why you search. It is recorded in the audit log.
@@ -128,7 +128,7 @@ async fn read_archive(
 
 async fn search(
     call: Call,
-    Query { domain, reason, text, account, room, with, start, end, paging }: Query,
+    ArchiveSearch { domain, reason, text, account, room, with, start, end, paging }: ArchiveSearch,
 ) -> Result<Page<Message>> {
     call.check_host(domain.as_str())?;
     if reason.trim().is_empty() {
@@ -160,14 +160,14 @@ async fn search(
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct History {
+struct RoomHistoryQuery {
     /// The room, as name@rooms.domain.
     room: Room,
     #[serde(flatten)]
     paging: Paging,
 }
 
-async fn history(call: Call, History { room, paging }: History) -> Result<Page<Message>> {
+async fn history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
     rooms::check_room(&call.for_modules(), &room)?;
     if !call.store.account_exists(&room).await? {
         return Err(missing(format!("room {room}")));
@@ -211,14 +211,14 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Trace {
+struct StartTrace {
     /// The account, as user@domain.
     account: Account,
     /// How long to trace, at most 1h. 0s stops the trace. Default: 10min.
     duration: Option<Period>,
 }
 
-async fn trace(call: Call, Trace { account, duration }: Trace) -> Result<Done> {
+async fn trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
     users::require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {

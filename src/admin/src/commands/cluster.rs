@@ -77,14 +77,14 @@ async fn load(call: Call, _: Nothing) -> Result<Load> {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Sample {
+struct LoadSample {
     time: Time,
     #[serde(flatten)]
     load: Load,
 }
 
-async fn samples(call: Call, _: Nothing) -> Result<Page<Sample>> {
-    Ok(call.nodes.samples().into_iter().rev().map(|(time, load)| Sample { time: Time(time), load }).collect())
+async fn samples(call: Call, _: Nothing) -> Result<Page<LoadSample>> {
+    Ok(call.nodes.samples().into_iter().rev().map(|(time, load)| LoadSample { time: Time(time), load }).collect())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -225,12 +225,12 @@ async fn certificates(call: Call, paging: Paging) -> Result<Page<Certificate>> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Warnings {
+struct WarningSearch {
     /// Text to look for in the node's name or the message.
     search: Option<String>,
 }
 
-async fn warnings(call: Call, Warnings { search }: Warnings) -> Result<Page<Warning>> {
+async fn warnings(call: Call, WarningSearch { search }: WarningSearch) -> Result<Page<Warning>> {
     let mut warnings: Vec<_> =
         call.query_all_routers::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
     for (node, report) in call.nodes.reports() {
@@ -269,12 +269,12 @@ async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Don
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Size {
+struct ClusterSize {
     /// The maximum number of routers. If omitted, there is no maximum.
     routers: Option<u32>,
 }
 
-async fn resize(call: Call, Size { routers }: Size) -> Result<Done> {
+async fn resize(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
     done(routers.map_or_else(
         || "The cluster has no maximum size.".into(),

@@ -144,7 +144,7 @@ pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> R
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Settings {
+struct SettingSearch {
     /// The settings of this domain, instead of those for all.
     domain: Option<Domain>,
     /// Text to look for in the key or its description.
@@ -153,7 +153,7 @@ struct Settings {
     paging: Paging,
 }
 
-async fn settings(call: Call, Settings { domain, search, paging }: Settings) -> Result<Page<Setting>> {
+async fn settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
     let all = describe_settings(&call, &domain).await?.into_iter();
     Ok(paging.select(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
         it.key.clone()
@@ -198,7 +198,7 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Key {
+struct OneSetting {
     /// The setting's key.
     key: String,
     /// Only for this domain.
@@ -208,17 +208,17 @@ struct Key {
 #[derive(Deserialize, JsonSchema)]
 struct NewValue {
     #[serde(flatten)]
-    of: Key,
+    target: OneSetting,
     /// The new value. Separate a list by commas.
     value: Prose,
 }
 
-async fn set(call: Call, NewValue { of, value }: NewValue) -> Result<Done> {
-    change_setting(&call, &of.domain, &of.key, Some(&value)).await?;
-    done(format!("Changed {}.", of.key))
+async fn set(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
+    change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
+    done(format!("Changed {}.", target.key))
 }
 
-async fn reset(call: Call, Key { key, domain }: Key) -> Result<Done> {
+async fn reset(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
     change_setting(&call, &domain, &key, None).await?;
     done(format!("Reset {key}."))
 }

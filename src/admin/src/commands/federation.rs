@@ -70,14 +70,14 @@ async fn all_peers(call: &Call, dial: Option<String>) -> Result<Vec<(Peer, Strin
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Filter {
+struct PeerSearch {
     /// Text to look for in the peer's domain.
     search: Option<String>,
     #[serde(flatten)]
     paging: Paging,
 }
 
-async fn list(call: Call, Filter { search, paging }: Filter) -> Result<Page<Peer>> {
+async fn list(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<Page<Peer>> {
     let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
     for component in call.router.engine().routes().domains(DomainKind::Component) {
         if !peers.iter().any(|it| it.peer == component) {
@@ -91,7 +91,7 @@ async fn list(call: Call, Filter { search, paging }: Filter) -> Result<Page<Peer
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Test {
+struct TestPeer {
     /// The other server's domain.
     peer: Domain,
     /// The local domain to connect from. Default: the first virtual host.
@@ -116,7 +116,7 @@ impl Step {
     }
 }
 
-async fn test(call: Call, Test { peer, local }: Test) -> Result<Page<Step>> {
+async fn test(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
     let (engine, peer) = (call.router.engine().clone(), peer.to_string());
     let local = local.map_or_else(|| call.config.default_domain.clone(), |it| it.to_string());
     let problem = match (engine.routes().kind(&local), engine.routes().kind(&peer)) {

@@ -86,7 +86,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Erase {
+struct EraseAccount {
     /// The account, as user@domain. It may have been removed already.
     account: Account,
     /// Lets other users and rooms keep the messages that they have exchanged with the account.
@@ -94,13 +94,13 @@ struct Erase {
     keep_conversations: bool,
 }
 
-async fn erase(call: Call, Erase { account, keep_conversations }: Erase) -> Result<Done> {
+async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAccount) -> Result<Done> {
     call.check_host(account.domain())?;
     // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
         return Err(invalid("you cannot erase your own account; ask another administrator"));
     }
-    let options = Options { keep_conversations, audit_scope: ErasureScope::of(&call.caller) };
+    let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
     done(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
 }
 

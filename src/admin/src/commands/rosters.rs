@@ -62,7 +62,7 @@ struct OneContact {
 #[derive(Deserialize, JsonSchema)]
 struct NewContact {
     #[serde(flatten)]
-    of: OneContact,
+    target: OneContact,
     /// The name that the roster shows.
     name: Option<String>,
     /// The subscription in this roster. The contact's own roster needs the matching one. Default: unchanged.
@@ -78,21 +78,21 @@ async fn change_roster(call: &Call, OneContact { account, contact }: &OneContact
     call.send_iq_as_owner(account, true, query).await.map(drop)
 }
 
-async fn set_contact(call: Call, NewContact { of, name, subscription, groups }: NewContact) -> Result<Done> {
+async fn set_contact(call: Call, NewContact { target, name, subscription, groups }: NewContact) -> Result<Done> {
     if subscription.as_deref().is_some_and(|it| !["none", "to", "from", "both"].contains(&it)) {
         return Err(invalid("subscription must be none, to, from or both"));
     }
     let groups = groups.into_iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
-    change_roster(&call, &of, Element::new(ns::ROSTER, "item").with_optional("name", name).with_children(groups))
+    change_roster(&call, &target, Element::new(ns::ROSTER, "item").with_optional("name", name).with_children(groups))
         .await?;
     if let Some(value) = subscription {
-        let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", of.contact.as_str());
-        call.send_iq(&of.account, true, request.with("value", value)).await?;
+        let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", target.contact.as_str());
+        call.send_iq(&target.account, true, request.with("value", value)).await?;
     }
-    done(format!("Saved the contact {}.", of.contact))
+    done(format!("Saved the contact {}.", target.contact))
 }
 
-async fn remove_contact(call: Call, of: OneContact) -> Result<Done> {
-    change_roster(&call, &of, Element::new(ns::ROSTER, "item").with("subscription", "remove")).await?;
-    done(format!("Removed the contact {}.", of.contact))
+async fn remove_contact(call: Call, target: OneContact) -> Result<Done> {
+    change_roster(&call, &target, Element::new(ns::ROSTER, "item").with("subscription", "remove")).await?;
+    done(format!("Removed the contact {}.", target.contact))
 }

@@ -152,14 +152,14 @@ pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, lim
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListSessions {
     #[serde(flatten)]
     filter: Filter,
     #[serde(flatten)]
     paging: Paging,
 }
 
-async fn list(call: Call, List { filter, paging }: List) -> Result<Page<Row>> {
+async fn list(call: Call, ListSessions { filter, paging }: ListSessions) -> Result<Page<Row>> {
     let request = Request::Sessions { filter, from: paging.start_key().into(), limit: paging.fetch_limit() as usize };
     Ok(paging
         .select(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))

@@ -71,7 +71,7 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListUsers {
     /// The domain whose accounts are listed.
     domain: Domain,
     /// Only locked accounts.
@@ -104,7 +104,7 @@ fn user_row(stored: StoredUser) -> User {
     }
 }
 
-async fn list(call: Call, List { domain, locked, listing }: List) -> Result<Page<User>> {
+async fn list(call: Call, ListUsers { domain, locked, listing }: ListUsers) -> Result<Page<User>> {
     call.check_host(domain.as_str())?;
     let search = listing.search.as_deref().unwrap_or_default().trim().to_lowercase();
     let (query, paging) =
@@ -203,7 +203,7 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
 
 #[derive(Deserialize, JsonSchema)]
 #[schemars(transform = keep_missing_fields)]
-struct Update {
+struct UserUpdate {
     /// The account, as user@domain.
     account: Account,
     /// The full name. Empty removes it.
@@ -216,7 +216,7 @@ struct Update {
     password: Option<Password>,
 }
 
-async fn update(call: Call, Update { account, name, email, locked, password }: Update) -> Result<Saved<Details>> {
+async fn update(call: Call, UserUpdate { account, name, email, locked, password }: UserUpdate) -> Result<Saved<Details>> {
     let is_locked = require_account(&call, &account).await?.is_locked;
     if let Some(password) = password {
         call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;

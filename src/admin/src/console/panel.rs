@@ -12,7 +12,7 @@ use super::{Link, as_sentence, url};
 use crate::Error;
 use crate::registry::{Command, Kind, command, text_of};
 
-type Pairs = Vec<(String, String)>;
+type NameValuePairs = Vec<(String, String)>;
 
 pub(super) struct Row {
     /// The value that identifies this row to a bulk action.
@@ -32,7 +32,7 @@ pub(super) struct PanelView {
     pub(super) actions: Vec<Link>,
     pub(super) filters: Vec<Control>,
     /// The hidden fields of the filter form.
-    pub(super) carried: Pairs,
+    pub(super) filter_hidden_fields: NameValuePairs,
     pub(super) failure: Option<Error>,
     error: String,
     is_list: bool,
@@ -44,7 +44,7 @@ pub(super) struct PanelView {
     charts: Vec<Chart>,
     bulk_actions: Vec<Link>,
     /// The hidden fields of the bulk action form.
-    bulk_fields: Pairs,
+    bulk_fields: NameValuePairs,
     /// The links for paging and export.
     footer: Vec<Link>,
 }
@@ -56,7 +56,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
     let mut context = request.context_parameters();
     context.retain(|(name, _)| !panel.filters.contains(&name.as_str()));
     let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), request.get(name)?.to_owned())));
-    let arguments: Pairs =
+    let arguments: NameValuePairs =
         context.iter().cloned().chain(filters).filter(|(name, _)| command.input(name).is_some()).collect();
     let link = |label: &str, href| Link { label: label.into(), href, class: "" };
     let page_url = |extra: Option<(&str, &str)>| {
@@ -102,7 +102,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
         .iter()
         .filter_map(|name| Some(Control::new(command.input(name)?, &request.parameters, index)))
         .collect();
-    view.carried =
+    view.filter_hidden_fields =
         context.into_iter().chain(panel.is_on_demand.then(|| (show_parameter.clone(), "1".into()))).collect();
     view
 }
@@ -123,9 +123,9 @@ pub(super) fn empty_view(command: &Command, index: usize, panel: &Panel) -> Pane
 }
 
 /// Merges a row's values with the page's parameters. The row's values take precedence.
-fn merge_row(context: &Pairs, row: &Value) -> Pairs {
+fn merge_row(context: &NameValuePairs, row: &Value) -> NameValuePairs {
     let fields = row.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-    let mut pairs: Pairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
+    let mut pairs: NameValuePairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
     pairs.extend(context.iter().filter(|(name, _)| row[name].is_null()).cloned());
     pairs
 }
@@ -141,7 +141,7 @@ impl PanelView {
         request: &ConsoleRequest,
         command: &Command,
         panel: &Panel,
-        context: &Pairs,
+        context: &NameValuePairs,
         output: &Value,
     ) {
         let fields: Vec<_> =

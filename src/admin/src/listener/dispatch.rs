@@ -100,10 +100,10 @@ fn hold_slot_until_sent(slot: Option<ConnectionSlot>, body: Body) -> Body {
 
 /// Marks every cookie `Secure`, whichever route has set it.
 fn secure_cookies(headers: &mut HeaderMap) {
-    const ATTRIBUTE: &[u8] = b"; Secure";
+    const SECURE_ATTRIBUTE: &[u8] = b"; Secure";
     for (_, cookie) in headers.iter_mut().filter(|(name, _)| *name == header::SET_COOKIE) {
-        if !cookie.as_bytes().ends_with(ATTRIBUTE) {
-            let secured = HeaderValue::from_bytes(&[cookie.as_bytes(), ATTRIBUTE].concat());
+        if !cookie.as_bytes().ends_with(SECURE_ATTRIBUTE) {
+            let secured = HeaderValue::from_bytes(&[cookie.as_bytes(), SECURE_ATTRIBUTE].concat());
             *cookie = secured.expect("a valid value stays valid with ASCII letters appended");
         }
     }

@@ -32,7 +32,7 @@ pub(crate) fn start(admin: &Arc<Admin>) {
 
 async fn watch_config(admin: Arc<Admin>) {
     let (mut current, mut streams, mut senders, mut groups) =
-        (Config::default(), Streams::default(), JoinSet::new(), JoinSet::new());
+        (Config::default(), PluginStreams::default(), JoinSet::new(), JoinSet::new());
     loop {
         let config = admin.configuration.plugins();
         if config.grpc != current.grpc {
@@ -54,10 +54,10 @@ async fn watch_config(admin: Arc<Admin>) {
 }
 
 /// Each enabled plug-in's entry, with the task that keeps its stream open.
-type Streams = Vec<(Plugin, JoinSet<()>)>;
+type PluginStreams = Vec<(Plugin, JoinSet<()>)>;
 
 /// Restarts only the streams whose entries have changed, because a stream's end can lose the events that are in flight.
-fn update_streams(admin: &Admin, config: &Config, streams: &mut Streams) {
+fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
     let enabled = || config.grpc.iter().filter(|it| it.enabled);
     streams.retain(|(running, _)| enabled().any(|plugin| plugin == running));
     for plugin in enabled() {

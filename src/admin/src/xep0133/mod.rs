@@ -27,12 +27,12 @@ const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, share: 8 };
 /// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.
 pub struct ServiceAdministration {
     admin: OnceLock<Weak<Admin>>,
-    running: Pool<String>,
+    execution_permits: Pool<String>,
 }
 
 impl Default for ServiceAdministration {
     fn default() -> Self {
-        Self { admin: OnceLock::new(), running: Pool::new(CONCURRENCY_BUDGET) }
+        Self { admin: OnceLock::new(), execution_permits: Pool::new(CONCURRENCY_BUDGET) }
     }
 }
 
@@ -113,7 +113,7 @@ impl DeferredIq for ServiceAdministration {
             return false;
         };
         let party = admin.router.engine().routes().party(request.from).to_owned();
-        let Some(permit) = self.running.try_take(Some(party), 1) else { return false };
+        let Some(permit) = self.execution_permits.try_take(Some(party), 1) else { return false };
         let (stanza, account) = (request.stanza.clone(), request.from.to_bare());
         admin.clone().router.spawn(async move {
             let response = match Box::pin(execute(&admin, &account, &stanza, &command)).await {

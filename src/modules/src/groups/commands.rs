@@ -138,7 +138,7 @@ struct Name {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Listed {
+struct GroupSummary {
     name: String,
     /// Its name in rosters, if that differs.
     label: Option<String>,
@@ -146,7 +146,7 @@ struct Listed {
     hidden: bool,
 }
 
-impl Listed {
+impl GroupSummary {
     fn read(header: &Element) -> Self {
         let (label, hidden) = (header.attribute("label").map(str::to_owned), header.attribute("hidden").is_some());
         Self { name: attribute_or_empty(header, "name"), label, hidden }
@@ -154,19 +154,19 @@ impl Listed {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListGroups {
     /// The domain whose groups are listed.
     domain: Domain,
     #[serde(flatten)]
     listing: Listing,
 }
 
-async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Listed>> {
+async fn list(call: Call, ListGroups { domain, listing }: ListGroups) -> Result<Page<GroupSummary>> {
     let list = call.send_iq(&address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list")).await?;
-    let matches_search = |it: &Listed| {
+    let matches_search = |it: &GroupSummary| {
         listing.matches_search(&it.name) || it.label.as_ref().is_some_and(|label| listing.matches_search(label))
     };
-    listing.sort_and_page(list.children().map(Listed::read).filter(matches_search), |it| it.name.clone())
+    listing.sort_and_page(list.children().map(GroupSummary::read).filter(matches_search), |it| it.name.clone())
 }
 
 async fn groups_of_user(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
@@ -184,7 +184,7 @@ async fn groups_of_user(call: Call, OneAccount { account }: OneAccount) -> Resul
 struct Details {
     domain: Domain,
     #[serde(flatten)]
-    group: Listed,
+    group: GroupSummary,
     member_count: u64,
 }
 
@@ -192,12 +192,12 @@ async fn get(call: Call, group: Group) -> Result<Details> {
     let member_count = group.members(&call).await?.len() as u64;
     let header = call.database().data(&group.address(&call)?, GROUP_KEY).await?;
     let header = parse_stored_xml(&header.ok_or_else(|| missing(format!("group {:?}", group.name)))?)?;
-    Ok(Details { domain: group.domain, group: Listed::read(&header), member_count })
+    Ok(Details { domain: group.domain, group: GroupSummary::read(&header), member_count })
 }
 
 #[derive(Deserialize, JsonSchema)]
 #[schemars(transform = keep_missing_fields)]
-struct Fields {
+struct EditableFields {
     /// Its name in rosters. Empty for the group's name.
     label: Option<String>,
     /// Leaves it out of rosters, so that its members do not see each other.
@@ -205,15 +205,15 @@ struct Fields {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Update {
+struct GroupUpdate {
     #[serde(flatten)]
     group: Group,
     #[serde(flatten)]
-    fields: Fields,
+    fields: EditableFields,
 }
 
 /// Writes the fields that differ from `current`.
-async fn write_changed_fields(call: &Call, Update { group, fields }: &Update, current: Listed) -> Result<()> {
+async fn write_changed_fields(call: &Call, GroupUpdate { group, fields }: &GroupUpdate, current: GroupSummary) -> Result<()> {
     let label = fields.label.clone().or(current.label.clone()).filter(|label| !label.is_empty());
     let is_hidden = fields.hidden.unwrap_or(current.hidden);
     if (&label, is_hidden) != (&current.label, current.hidden) {
@@ -222,21 +222,21 @@ async fn write_changed_fields(call: &Call, Update { group, fields }: &Update, cu
     Ok(())
 }
 
-async fn create(call: Call, input: Update) -> Result<Saved<Details>> {
+async fn create(call: Call, input: GroupUpdate) -> Result<Saved<Details>> {
     input.fields.label.as_deref().filter(|label| !label.is_empty()).map(check_name).transpose().map_err(invalid)?;
     input.group.send_request(&call, Request::Create { name: input.group.name.clone() }).await?;
-    write_changed_fields(&call, &input, Listed { name: String::new(), label: None, hidden: false }).await?;
+    write_changed_fields(&call, &input, GroupSummary { name: String::new(), label: None, hidden: false }).await?;
     saved(format!("Created the group {:?}.", input.group.name), get(call, input.group).await?)
 }
 
-async fn update(call: Call, input: Update) -> Result<Saved<Details>> {
+async fn update(call: Call, input: GroupUpdate) -> Result<Saved<Details>> {
     let group = Group { domain: input.group.domain.clone(), name: input.group.name.clone() };
     write_changed_fields(&call, &input, get(call.clone(), group).await?.group).await?;
     saved(format!("Saved the group {:?}.", input.group.name), get(call, input.group).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Sharing {
+struct RosterSharing {
     #[serde(flatten)]
     group: Group,
     /// Its name in rosters. Default: the group's name.
@@ -246,7 +246,7 @@ struct Sharing {
     hidden: bool,
 }
 
-async fn configure(call: Call, Sharing { group, label, hidden }: Sharing) -> Result<Done> {
+async fn configure(call: Call, RosterSharing { group, label, hidden }: RosterSharing) -> Result<Done> {
     group.send_request(&call, Request::Configure { label, is_hidden: hidden }).await?;
     done(format!("Saved the sharing of {:?}.", group.name))
 }

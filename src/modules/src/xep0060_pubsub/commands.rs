@@ -119,7 +119,7 @@ async fn configuration(call: &Call, node: &Node) -> Result<Form> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListNodes {
     /// The domain, or that of its pubsub service.
     domain: Domain,
     #[serde(flatten)]
@@ -127,19 +127,19 @@ struct List {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Row {
+struct NodeRow {
     node: String,
     title: Option<String>,
 }
 
-async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
+async fn list(call: Call, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
     let (service, mut rows) = (call.service("pubsub", domain.as_str())?, Vec::new());
     let mut position = rsm::Position::First;
     loop {
         let request = Items::default().to_element().with_child(rsm::Request { max: None, position }.to_element());
         let nodes = Items::parse(&call.send_iq(&service, false, request).await?)?.items;
         let Some(last) = nodes.last().and_then(|last| last.node.clone()) else { break };
-        rows.extend(nodes.into_iter().map(|it| Row { node: it.node.unwrap_or_default(), title: it.name }));
+        rows.extend(nodes.into_iter().map(|it| NodeRow { node: it.node.unwrap_or_default(), title: it.name }));
         position = rsm::Position::After(last);
     }
     rows.retain(|it| {
@@ -155,7 +155,7 @@ async fn show(call: Call, node: Node) -> Result<Page<Setting>> {
 #[derive(Deserialize, JsonSchema)]
 struct Settings {
     #[serde(flatten)]
-    of: Node,
+    target: Node,
     /// Each as NAME=VALUE, such as access_model=whitelist.
     #[serde(default)]
     settings: Vec<String>,
@@ -170,13 +170,13 @@ fn form(settings: &[String], typed: &Configuration) -> Result<Element> {
 #[derive(Serialize, Deserialize, JsonSchema)]
 struct Details {
     #[serde(flatten)]
-    of: Node,
+    target: Node,
     #[serde(flatten)]
     configuration: Configuration,
 }
 
-async fn get(call: Call, of: Node) -> Result<Details> {
-    Ok(Details { configuration: Configuration::read(&configuration(&call, &of).await?), of })
+async fn get(call: Call, target: Node) -> Result<Details> {
+    Ok(Details { configuration: Configuration::read(&configuration(&call, &target).await?), target })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -190,42 +190,42 @@ struct NewNode {
 
 async fn create(
     call: Call,
-    NewNode { details: Details { of, configuration }, settings }: NewNode,
+    NewNode { details: Details { target, configuration }, settings }: NewNode,
 ) -> Result<Saved<Details>> {
-    let create = Element::new(ns::PUBSUB, "create").with("node", &of.node);
+    let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
     let configure = Element::new(ns::PUBSUB, "configure").with_child(form(&settings, &configuration)?);
-    of.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
-    saved(format!("Created the node {:?}.", of.node), get(call, of).await?)
+    target.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
+    saved(format!("Created the node {:?}.", target.node), get(call, target).await?)
 }
 
-async fn update(call: Call, Details { of, configuration }: Details) -> Result<Saved<Details>> {
-    of.send_owner_request(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
-    saved(format!("Saved the node {:?}.", of.node), get(call, of).await?)
+async fn update(call: Call, Details { target, configuration }: Details) -> Result<Saved<Details>> {
+    target.send_owner_request(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
+    saved(format!("Saved the node {:?}.", target.node), get(call, target).await?)
 }
 
-async fn configure(call: Call, Settings { of, settings }: Settings) -> Result<Done> {
-    of.send_owner_request(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
-    done(format!("Configured the node {:?}.", of.node))
+async fn configure(call: Call, Settings { target, settings }: Settings) -> Result<Done> {
+    target.send_owner_request(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
+    done(format!("Configured the node {:?}.", target.node))
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct OneSetting {
     #[serde(flatten)]
-    of: Node,
+    target: Node,
     /// The setting's name.
     name: String,
     /// The new value. Several values are on separate lines.
     value: Option<Prose>,
 }
 
-async fn set(call: Call, OneSetting { of, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { of, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+async fn set(call: Call, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
+    configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct MemberQuery {
     #[serde(flatten)]
-    of: Node,
+    target: Node,
     #[serde(flatten)]
     listing: Listing,
 }
@@ -236,8 +236,8 @@ struct Affiliate {
     affiliation: String,
 }
 
-async fn affiliations(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Affiliate>> {
-    let list = of.send_owner_request(&call, false, "affiliations", None).await?;
+async fn affiliations(call: Call, MemberQuery { target, listing }: MemberQuery) -> Result<Page<Affiliate>> {
+    let list = target.send_owner_request(&call, false, "affiliations", None).await?;
     let rows = grandchildren(&list).map(|it| Affiliate {
         member: attribute_or_empty(it, "jid"),
         affiliation: attribute_or_empty(it, "affiliation"),
@@ -251,8 +251,8 @@ struct Subscription {
     state: String,
 }
 
-async fn subscriptions(call: Call, MemberQuery { of, listing }: MemberQuery) -> Result<Page<Subscription>> {
-    let list = of.send_owner_request(&call, false, "subscriptions", None).await?;
+async fn subscriptions(call: Call, MemberQuery { target, listing }: MemberQuery) -> Result<Page<Subscription>> {
+    let list = target.send_owner_request(&call, false, "subscriptions", None).await?;
     let rows = grandchildren(&list).map(|it| Subscription {
         subscriber: attribute_or_empty(it, "jid"),
         state: attribute_or_empty(it, "subscription"),
@@ -263,7 +263,7 @@ async fn subscriptions(call: Call, MemberQuery { of, listing }: MemberQuery) -> 
 #[derive(Deserialize, JsonSchema)]
 struct NewAffiliation {
     #[serde(flatten)]
-    of: Node,
+    target: Node,
     /// The user's address.
     member: Address,
     /// `outcast` bans the user.
@@ -271,10 +271,10 @@ struct NewAffiliation {
     affiliation: String,
 }
 
-async fn set_affiliation(call: Call, NewAffiliation { of, member, affiliation }: NewAffiliation) -> Result<Done> {
+async fn set_affiliation(call: Call, NewAffiliation { target, member, affiliation }: NewAffiliation) -> Result<Done> {
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
-    of.send_owner_request(&call, true, "affiliations", Some(change)).await?;
+    target.send_owner_request(&call, true, "affiliations", Some(change)).await?;
     done(format!("The affiliation of {member} is now {affiliation}."))
 }
 

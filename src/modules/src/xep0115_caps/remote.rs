@@ -17,12 +17,12 @@ const RESOURCES_MAX: usize = 1_024;
 
 /// Each available resource with its disco node, and its interests once they are known.
 #[derive(Default)]
-struct Resources(HashMap<Jid, (String, Option<Interests>)>);
+struct RemoteResources(HashMap<Jid, (String, Option<Interests>)>);
 
 /// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no resource is known
 /// (XEP-0163 §4.3.2).
 pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
-    let all = context.account.cached::<Resources>().into_iter().flat_map(|resources| &resources.0);
+    let all = context.account.cached::<RemoteResources>().into_iter().flat_map(|resources| &resources.0);
     let mut contact_resources = all.filter(|(resource, _)| resource.bare_str() == contact.as_str()).peekable();
     if contact_resources.peek().is_none() {
         return vec![contact.clone()];
@@ -37,7 +37,7 @@ fn update_resources<T>(
     context: &mut Context<'_>,
     change: impl FnOnce(&mut HashMap<Jid, (String, Option<Interests>)>) -> T,
 ) -> T {
-    let mut resources = context.account.take_cached::<Resources>().unwrap_or_default();
+    let mut resources = context.account.take_cached::<RemoteResources>().unwrap_or_default();
     let result = change(&mut resources.0);
     if !resources.0.is_empty() {
         context.account.cache(resources);
@@ -47,9 +47,9 @@ fn update_resources<T>(
 
 /// Watches remote contacts' presence, and reports their interests to the listener.
 #[derive(Clone)]
-pub(crate) struct Tracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
+pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
 
-impl Tracker {
+impl RemoteCapsTracker {
     async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
             let is_new =
@@ -90,7 +90,7 @@ impl Tracker {
 }
 
 #[async_trait]
-impl Interceptor for Tracker {
+impl Interceptor for RemoteCapsTracker {
     fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         let is_remote =
             |from: &Jid| from.is_full() && context.domain_kind(from.domain()).is_some_and(|kind| !kind.is_local());
@@ -114,7 +114,7 @@ impl Interceptor for Tracker {
 }
 
 struct CapsQuery {
-    tracker: Tracker,
+    tracker: RemoteCapsTracker,
     resource: Jid,
     advertised: AdvertisedCaps,
 }

@@ -35,14 +35,14 @@ pub(crate) struct Import {
 }
 
 /// The ids and payloads that a node should have.
-pub(crate) type Contents = Vec<(String, Element)>;
+pub(crate) type NodeContents = Vec<(String, Element)>;
 
 /// A rule that updates the node `to` whenever the items of the node `from` change.
 pub(crate) struct Mirror {
     pub(crate) from: &'static str,
     pub(crate) to: &'static str,
     /// Computes the new contents of `to` from the items of `from` and `to`. `None` leaves `to` unchanged.
-    pub(crate) convert: fn(&[Item], &[Item]) -> Option<Contents>,
+    pub(crate) convert: fn(&[Item], &[Item]) -> Option<NodeContents>,
 }
 
 impl Pep {

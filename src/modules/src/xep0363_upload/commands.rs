@@ -38,7 +38,7 @@ fn folder(account: &BareJid) -> Vec<String> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListFiles {
     /// The account, as user@domain.
     account: Account,
     #[serde(flatten)]
@@ -55,7 +55,7 @@ struct File {
     id: String,
 }
 
-async fn list(call: Call, List { account, listing }: List) -> Result<Page<File>> {
+async fn list(call: Call, ListFiles { account, listing }: ListFiles) -> Result<Page<File>> {
     call.check_account(&account).await?;
     let file = |Record { id, name, size, expires_at, .. }| File {
         name,

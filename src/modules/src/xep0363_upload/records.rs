@@ -24,7 +24,7 @@ pub(crate) struct Record {
     /// When the record expires in its current state.
     pub(super) expires_at: u64,
     /// The id of the upload attempt that has claimed the slot.
-    pub(super) attempt: Option<String>,
+    pub(super) attempt_id: Option<String>,
     pub(crate) is_stored: bool,
 }
 
@@ -45,7 +45,7 @@ impl Record {
                 media_type: text("type"),
                 slot_expires_at: number("slot-until")?,
                 expires_at: number("until")?,
-                attempt: text("attempt"),
+                attempt_id: text("attempt"),
                 is_stored: element.attribute("stored").is_some(),
             })
         };
@@ -60,7 +60,7 @@ impl Record {
             .with_optional("type", self.media_type.as_ref())
             .with("slot-until", self.slot_expires_at.to_string())
             .with("until", self.expires_at.to_string())
-            .with_optional("attempt", self.attempt.as_ref())
+            .with_optional("attempt", self.attempt_id.as_ref())
             .with_optional("stored", self.is_stored.then_some("true"))
     }
 
@@ -112,16 +112,16 @@ pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, 
     let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
     let now = now_seconds(context);
     let mut record = record.filter(|record| record.expires_at > now).ok_or(Condition::ItemNotFound)?;
-    let attempt = request.attribute("attempt");
-    let is_claimant = attempt.is_some() && attempt == record.attempt.as_deref();
+    let attempt_id = request.attribute("attempt");
+    let is_claimant = attempt_id.is_some() && attempt_id == record.attempt_id.as_deref();
     match request.name() {
         "get" if record.is_stored && request.attribute("name") == Some(&record.name) => {
             return Ok(Some(record.to_element()));
         }
         "get" => return Err(Condition::ItemNotFound.into()),
-        "claim" if record.attempt.is_none() => {
+        "claim" if record.attempt_id.is_none() => {
             record.check_upload(request)?;
-            record.attempt = Some(attempt.ok_or(Condition::BadRequest)?.to_owned());
+            record.attempt_id = Some(attempt_id.ok_or(Condition::BadRequest)?.to_owned());
             record.expires_at = now + TRANSFER_SECONDS;
         }
         // A retransmitted request has already taken effect.
@@ -132,7 +132,7 @@ pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, 
                 if config.keep_seconds == 0 { u64::MAX } else { now.saturating_add(config.keep_seconds) };
         }
         "release" if is_claimant && !record.is_stored => {
-            (record.attempt, record.expires_at) = (None, record.slot_expires_at)
+            (record.attempt_id, record.expires_at) = (None, record.slot_expires_at)
         }
         _ => return Err(StanzaError::new(Condition::Conflict).with_text("The slot has been used.")),
     }

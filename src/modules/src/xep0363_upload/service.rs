@@ -165,7 +165,7 @@ impl Upload {
             media_type,
             slot_expires_at: expires_at,
             expires_at,
-            attempt: None,
+            attempt_id: None,
             is_stored: false,
         })
     }

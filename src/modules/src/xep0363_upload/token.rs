@@ -12,7 +12,7 @@ pub(super) struct FileId {
     pub(super) id: u128,
 }
 
-const DIGITS: usize = 32;
+const TOKEN_PART_DIGITS: usize = 32;
 
 pub(super) fn format(number: u128) -> String {
     format!("{number:0DIGITS$x}")
@@ -37,8 +37,8 @@ impl Signer {
 
     /// The file, if the token and the optional signature are authentic.
     pub(super) fn verify(&self, token: &str, signature: Option<&str>) -> Option<FileId> {
-        let (id, rest) = token.split_at_checked(DIGITS)?;
-        let (masked, mac) = rest.split_at_checked(DIGITS)?;
+        let (id, rest) = token.split_at_checked(TOKEN_PART_DIGITS)?;
+        let (masked, mac) = rest.split_at_checked(TOKEN_PART_DIGITS)?;
         let id = parse(id)?;
         let file = FileId { owner: parse(masked)? ^ self.mask(id), id };
         // Comparing integers takes constant time.

@@ -41,7 +41,7 @@ fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Reports {
+struct ListReports {
     /// The domain whose users made the reports.
     domain: Domain,
     /// The `next` value of the previous page.
@@ -62,7 +62,7 @@ struct Report {
     messages: String,
 }
 
-async fn reports(call: Call, Reports { domain, cursor }: Reports) -> Result<Page<Report>> {
+async fn reports(call: Call, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
     call.check_host(domain.as_str())?;
     let page =
         call.send_iq(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;

@@ -131,7 +131,7 @@ where
     let (filter, handle) = logs::event_filter(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
     let (filter, handle) = logs::event_filter(&settings.log, |event| *event.level() <= tracing::Level::WARN)?;
-    layers.push(warnings::Recorder.with_filter(filter).boxed());
+    layers.push(warnings::WarningRecorder.with_filter(filter).boxed());
     log_filters.push(handle);
     if let Some(otlp) = &otlp {
         layers.extend(otlp.span_layer());

@@ -14,23 +14,23 @@ use vesta_admin::types::{Time, now};
 const WARNINGS_MAX: usize = 50;
 const MESSAGE_CHARS_MAX: usize = 500;
 
-static RECENT: Mutex<VecDeque<Warning>> = Mutex::new(VecDeque::new());
+static RECENT_WARNINGS: Mutex<VecDeque<Warning>> = Mutex::new(VecDeque::new());
 
 /// The last warnings, oldest first.
 pub fn recent() -> Vec<Warning> {
-    RECENT.lock().iter().cloned().collect()
+    RECENT_WARNINGS.lock().iter().cloned().collect()
 }
 
-pub(super) struct Recorder;
+pub(super) struct WarningRecorder;
 
-impl<S: Subscriber> Layer<S> for Recorder {
+impl<S: Subscriber> Layer<S> for WarningRecorder {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut text = String::new();
         // If a field cannot be formatted, keep the text written so far.
         let _ = DefaultFields::new().format_fields(Writer::new(&mut text), event);
         let (level, message) =
             (event.metadata().level().as_str().to_lowercase(), text.chars().take(MESSAGE_CHARS_MAX).collect());
-        let mut recent = RECENT.lock();
+        let mut recent = RECENT_WARNINGS.lock();
         if recent.len() == WARNINGS_MAX {
             recent.pop_front();
         }

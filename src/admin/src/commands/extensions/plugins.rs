@@ -18,11 +18,11 @@ use crate::types::{Page, Password, Period, done};
 pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
-    registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: Form| async move {
+    registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
         done(add::<Plugins>(&call, form).await?)
     });
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
-    registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: Form| {
+    registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
         replace::<Plugins>(call, form)
     });
     registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable. Turns the plug-in on.", set_enabled::<Plugins, true>);
@@ -48,7 +48,7 @@ impl ExtensionList for Plugins {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-struct Form {
+struct PluginForm {
     /// Its name, of lower-case letters, digits, - and _. Plug-ins filter in the order of their names.
     name: String,
     /// Its address, such as `http://127.0.0.1:50051`.
@@ -75,7 +75,7 @@ struct Form {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Row {
+struct PluginRow {
     name: String,
     /// `working`, `failing` or `disabled`.
     status: &'static str,
@@ -95,7 +95,7 @@ struct Row {
     description: Option<String>,
 }
 
-async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
+async fn list(call: Call, _: Nothing) -> Result<Page<PluginRow>> {
     let routers: Vec<BTreeMap<String, PluginStatus>> = call.query_all_routers(Request::Plugins).await?;
     let row = |plugin: Plugin| {
         let Plugin { name, url, kinds, senders, recipients, on_failure, namespaces, events, authenticates, .. } =
@@ -106,7 +106,7 @@ async fn list(call: Call, _: Nothing) -> Result<Page<Row>> {
         let description = statuses_by_router().find_map(|it| it.error.clone()).filter(|_| plugin.enabled);
         let status = if plugin.enabled { description.as_ref().map_or("working", |_| "failing") } else { "disabled" };
         let timeout = Period(plugin.timeout.0);
-        Row {
+        PluginRow {
             name,
             status,
             url,

@@ -67,7 +67,7 @@ struct Form<A = Action> {
 
 #[derive(Deserialize, JsonSchema)]
 #[schemars(transform = keep_missing_fields)]
-struct Update {
+struct RuleUpdate {
     #[serde(flatten)]
     form: Form<Option<Action>>,
 }
@@ -77,7 +77,7 @@ async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     saved(add::<Rules>(&call, &form).await?, find(&call, &form.name)?)
 }
 
-async fn update_rule(call: Call, Update { form }: Update) -> Result<Saved<Row>> {
+async fn update_rule(call: Call, RuleUpdate { form }: RuleUpdate) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
     saved(update::<Rules>(&call, &form).await?, find(&call, &form.name)?)
 }

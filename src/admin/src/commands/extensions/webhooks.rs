@@ -117,12 +117,12 @@ async fn create(call: Call, form: Form) -> Result<Created> {
 
 #[derive(Deserialize, JsonSchema)]
 #[schemars(transform = keep_missing_fields)]
-struct Update {
+struct WebhookUpdate {
     #[serde(flatten)]
     form: Form<Option<String>>,
 }
 
-async fn update_webhook(call: Call, Update { mut form }: Update) -> Result<Saved<Row>> {
+async fn update_webhook(call: Call, WebhookUpdate { mut form }: WebhookUpdate) -> Result<Saved<Row>> {
     form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
     saved(update::<Webhooks>(&call, &form).await?, get(call, Named { name: form.name }).await?)
 }
@@ -179,7 +179,7 @@ async fn test(call: Call, Named { name }: Named) -> Result<Page<Step>> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct History {
+struct DeliveryQuery {
     /// The webhook's name.
     name: String,
     #[serde(flatten)]
@@ -200,7 +200,7 @@ struct Delivery {
     id: String,
 }
 
-async fn deliveries(call: Call, History { name, paging }: History) -> Result<Page<Delivery>> {
+async fn deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
     find(&call, &name)?;
     let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch_limit()).await?;
     let delivery = |StoredDelivery { id, event, status, attempts, created_at, due_at, response }| {

@@ -35,7 +35,7 @@ pub(super) fn declare(it: &mut Declarations) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct People {
+struct RoomPeopleQuery {
     /// The room, as name@rooms.domain.
     room: Room,
     #[serde(flatten)]
@@ -59,7 +59,7 @@ struct Occupant {
     affiliation: &'static str,
 }
 
-async fn occupants(call: Call, People { room, listing }: People) -> Result<Page<Occupant>> {
+async fn occupants(call: Call, RoomPeopleQuery { room, listing }: RoomPeopleQuery) -> Result<Page<Occupant>> {
     let lists =
         [Role::Moderator, Role::Participant, Role::Visitor].map(|role| Item { role: Some(role), ..Item::default() });
     let occupants = query_items(&call, &room, lists).await?.into_iter().map(|item| Occupant {
@@ -104,7 +104,7 @@ pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid,
         .map(drop)
 }
 
-async fn affiliations(call: Call, People { room, listing }: People) -> Result<Page<Affiliate>> {
+async fn affiliations(call: Call, RoomPeopleQuery { room, listing }: RoomPeopleQuery) -> Result<Page<Affiliate>> {
     let affiliates = affiliation_items(&call, &room).await?.into_iter().map(|item| Affiliate {
         member: item.jid.map(|jid| jid.to_string()).unwrap_or_default(),
         affiliation: item.affiliation.map_or("none", Affiliation::name),

@@ -44,7 +44,7 @@ pub(super) fn declare(it: &mut Declarations) {
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct List {
+struct ListRooms {
     /// The domain, or that of its room service.
     domain: Domain,
     #[serde(flatten)]
@@ -52,7 +52,7 @@ struct List {
 }
 
 #[derive(Serialize, JsonSchema)]
-struct Row {
+struct RoomRow {
     #[schemars(extend("format" = "room"))]
     room: String,
     title: String,
@@ -62,21 +62,21 @@ struct Row {
     created: Time,
 }
 
-fn row(stored: AccountValue) -> Row {
+fn row(stored: AccountValue) -> RoomRow {
     let form = Element::parse(&stored.value).ok().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
     let it = form.as_ref().map(Configuration::read).unwrap_or_default();
     let [public, members_only, persistent] = [it.public, it.members_only, it.persistent].map(|flag| flag == Some(true));
     let (room, title, created) = (stored.account, it.title.unwrap_or_default(), Time(stored.created_at));
-    Row { room, title, public, members_only, persistent, created }
+    RoomRow { room, title, public, members_only, persistent, created }
 }
 
-async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<Row>> {
+async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
     let end = char::MAX.to_string();
     Ok(call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?.into_iter().map(row).collect())
 }
 
 /// Lists rooms. A search or a non-default sort order has to scan all rooms.
-async fn list(call: Call, List { domain, listing }: List) -> Result<Page<Row>> {
+async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Page<RoomRow>> {
     main_service(&call, domain.as_str())?;
     let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
     if listing.search.is_none() && listing.has_default_order() {
@@ -140,7 +140,7 @@ async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
 /// The fields that creating and updating a room share.
 #[derive(Deserialize, JsonSchema)]
 #[schemars(description = "", transform = keep_missing_fields)]
-struct Fields {
+struct EditableFields {
     #[serde(flatten)]
     configuration: Configuration,
     /// The text that occupants see when they join.
@@ -150,7 +150,7 @@ struct Fields {
 }
 
 /// Builds the configuration form from the typed fields, the owners and the `NAME=VALUE` lines in `settings`.
-fn build_form(fields: &Fields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
+fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[String]) -> Result<Form> {
     let mut form = forms::parse_setting_lines(ns::MUC_CONFIGURATION_FORM, FIELD_PREFIX, settings)?;
     let mut typed = fields.configuration.fields();
     typed.extend(
@@ -180,7 +180,7 @@ struct NewRoom {
     /// The owners' addresses.
     owner: Vec<Address>,
     #[serde(flatten)]
-    fields: Fields,
+    fields: EditableFields,
     /// Further settings by their names in XEP-0045, each as NAME=VALUE, such as membersonly=1.
     #[serde(default)]
     settings: Vec<String>,
@@ -201,7 +201,7 @@ async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: N
     if let Some(subject) = fields.subject.filter(|subject| !subject.is_empty())
         && let Err(error) = write_subject(&call, &room, subject).await
     {
-        destroy_room(call, Close { room, reason: None, alternate: None }).await?;
+        destroy_room(call, DestroyRoom { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
     saved(format!("Created {room}."), get(call, OneRoom { room }).await?)
@@ -209,16 +209,16 @@ async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: N
 
 #[derive(Deserialize, JsonSchema)]
 #[schemars(transform = keep_missing_fields)]
-struct Update {
+struct RoomUpdate {
     /// The room, as name@rooms.domain.
     room: Room,
     /// All its owners' addresses.
     owner: Option<Vec<Address>>,
     #[serde(flatten)]
-    fields: Fields,
+    fields: EditableFields,
 }
 
-async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Result<Saved<Option<Details>>> {
+async fn update(call: Call, RoomUpdate { room, owner, mut fields }: RoomUpdate) -> Result<Saved<Option<Details>>> {
     let (old, old_form) =
         (get(call.clone(), OneRoom { room: room.clone() }).await?, configuration(&call, &room).await?);
     // If only `logging_notice` is given, submit the current `archived` too. The room would otherwise set `archived` to the value of
@@ -240,7 +240,7 @@ async fn update(call: Call, Update { room, owner, mut fields }: Update) -> Resul
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Show {
+struct ShowSettings {
     /// The room, as name@rooms.domain.
     room: Room,
     /// Includes the room's password. Only for `vesta ctl`.
@@ -248,7 +248,7 @@ struct Show {
     with_password: bool,
 }
 
-async fn show(call: Call, Show { room, with_password }: Show) -> Result<Page<Setting>> {
+async fn show(call: Call, ShowSettings { room, with_password }: ShowSettings) -> Result<Page<Setting>> {
     if with_password && !call.is_ctl() {
         return Err(ErrorKind::Forbidden.with_detail("only vesta ctl can read a room's password"));
     }
@@ -320,7 +320,7 @@ async fn set_subject(call: Call, NewSubject { room, new }: NewSubject) -> Result
 }
 
 #[derive(Deserialize, JsonSchema)]
-struct Close {
+struct DestroyRoom {
     /// The room, as name@rooms.domain.
     room: Room,
     /// The reason that the occupants see.
@@ -329,7 +329,7 @@ struct Close {
     alternate: Option<Room>,
 }
 
-async fn destroy_room(call: Call, Close { room, reason, alternate }: Close) -> Result<Done> {
+async fn destroy_room(call: Call, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
     send_to_room(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
     done(format!("Destroyed {room}."))
