@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::error::Error;
-use crate::runs::{Group, Run, Series, Spread, figure, group_runs, read_all};
+use crate::runs::{Group, Run, Series, MedianAndRange, figure, group_runs, read_all};
 
 /// Arguments of the `compare` command.
 #[derive(Debug, Args)]
@@ -36,7 +36,7 @@ impl Compare {
 
 /// Formats the medians side by side, by scenario and figure, followed by the series that only one file has.
 fn compare(before: &[Run], after: &[Run]) -> String {
-    let labels = LabelMatching::of(before, after);
+    let labels = LabelMatching::for_runs(before, after);
     let (before, after) = (group_runs(before), group_runs(after));
     let mut out = String::new();
     let mut unmatched = Vec::new();
@@ -67,7 +67,7 @@ enum LabelMatching {
 }
 
 impl LabelMatching {
-    fn of(before: &[Run], after: &[Run]) -> Self {
+    fn for_runs(before: &[Run], after: &[Run]) -> Self {
         let labels = |runs: &[Run]| runs.iter().map(|run| run.label().to_owned()).collect::<BTreeSet<_>>().len();
         match (labels(before), labels(after)) {
             (1, 1) => LabelMatching::SingleLabel,
@@ -106,14 +106,14 @@ fn write_pair(out: &mut String, group: &Group, before: &Series, after: &Series) 
     push_line(out, &format!("{label}, {} (runs: {count_before} and {count_after})", group.title()));
     push_line(out, &format!("  {:<42} {:>12} {:>12} {:>10}", "median", "before", "after", "change"));
     for figure in group.figures() {
-        if let (Some(before), Some(after)) = (before.spread(figure), after.spread(figure)) {
+        if let (Some(before), Some(after)) = (before.median_and_range(figure), after.median_and_range(figure)) {
             push_line(out, &format_row(figure, &before, &after));
         }
     }
     out.push('\n');
 }
 
-fn format_row(figure: &str, before: &Spread, after: &Spread) -> String {
+fn format_row(figure: &str, before: &MedianAndRange, after: &MedianAndRange) -> String {
     let mark = match before.differs_from(after) {
         Some(true) => " *",
         Some(false) => "",

@@ -39,10 +39,10 @@ pub enum Error {
         reason: std::io::Error,
     },
     /// A system operation failed.
-    #[error("{what}: {reason}")]
+    #[error("{operation}: {reason}")]
     System {
         /// The operation.
-        what: &'static str,
+        operation: &'static str,
         /// The underlying I/O error.
         reason: std::io::Error,
     },
@@ -56,7 +56,7 @@ impl Error {
 
     /// The error for a task that panicked or was cancelled.
     pub fn task(error: tokio::task::JoinError) -> Self {
-        Error::System { what: "a task", reason: error.into() }
+        Error::System { operation: "a task", reason: error.into() }
     }
 
     /// Returns a function that wraps an I/O error on `path`.
@@ -65,8 +65,8 @@ impl Error {
         move |reason| Error::File { path, reason }
     }
 
-    /// Returns a function that wraps an I/O error of the operation `what`.
-    pub fn system(what: &'static str) -> impl FnOnce(std::io::Error) -> Self {
-        move |reason| Error::System { what, reason }
+    /// Returns a function that wraps an I/O error of the operation `operation`.
+    pub fn system(operation: &'static str) -> impl FnOnce(std::io::Error) -> Self {
+        move |reason| Error::System { operation, reason }
     }
 }

@@ -163,8 +163,8 @@ fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> 
 
 /// Generates a SCRAM nonce. It only needs to be unique, because load test streams need no protection from attackers.
 fn nonce() -> String {
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    format!("loadtest{}x{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed))
+    static NEXT_NONCE: AtomicU64 = AtomicU64::new(0);
+    format!("loadtest{}x{}", std::process::id(), NEXT_NONCE.fetch_add(1, Ordering::Relaxed))
 }
 
 async fn send_auth(stream: &mut Stream, mechanism: &str, message: &str) -> Result<(), Error> {

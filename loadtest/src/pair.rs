@@ -29,7 +29,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 const BATCH_MAX: u64 = 8;
 
 /// The name of the latency from sending a message to its ack.
-pub const ACKNOWLEDGED: &str = "acknowledged";
+pub const ACK_LATENCY_NAME: &str = "acknowledged";
 
 /// Decides when a pair may send its next message.
 #[derive(Clone, Copy, Debug)]
@@ -264,7 +264,7 @@ impl SenderAcks {
             let got = format!("an ack for {newly_acked} more, with {} in flight", self.sent_us.len());
             return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
         }
-        recorder.record_named(ACKNOWLEDGED, recorder.now_us(), self.sent_us.drain(..newly_acked));
+        recorder.record_named(ACK_LATENCY_NAME, recorder.now_us(), self.sent_us.drain(..newly_acked));
         Ok(())
     }
 }
@@ -310,7 +310,7 @@ mod tests {
         acks.record_acks(b"<a xmlns='urn:xmpp:sm:3' h='2'/>", &recorder).expect("two of three");
         acks.record_acks(b"<a xmlns='urn:xmpp:sm:3' h='2'/>", &recorder).expect("nothing new");
         assert_eq!(acks.sent_us.len(), 1);
-        assert_eq!(recorder.take_tally().named[ACKNOWLEDGED].count(), 2);
+        assert_eq!(recorder.take_tally().named[ACK_LATENCY_NAME].count(), 2);
     }
 
     #[test]

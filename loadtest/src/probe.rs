@@ -11,8 +11,8 @@ use memchr::memrchr;
 static BODY_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("body"));
 static STATUS_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("status"));
 /// The length of the number and the time together, each followed by a colon.
-const NUMBERS_LEN: usize = 2 * (DIGITS + 1);
-const DIGITS: usize = 16;
+const NUMBERS_LEN: usize = 2 * (DIGITS_PER_NUMBER + 1);
+const DIGITS_PER_NUMBER: usize = 16;
 
 /// The sequence number and send time of one probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl ProbeWriter {
 
     fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
         let marker = [open.as_bytes(), &BODY_MARKER].concat();
-        let unpadded_len = before_id.len() + DIGITS + b"'>".len() + marker.len() + NUMBERS_LEN + end.len();
+        let unpadded_len = before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + NUMBERS_LEN + end.len();
         let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
         Self { before_id: before_id.into_bytes(), marker, suffix }
     }
@@ -85,9 +85,9 @@ impl ProbeWriter {
     pub fn write(&self, out: &mut Vec<u8>, probe: Probe) {
         let Probe { number, sent_us } = probe;
         out.extend_from_slice(&self.before_id);
-        write!(out, "{number:0DIGITS$}'>").expect("memory can be written to");
+        write!(out, "{number:0DIGITS_PER_NUMBER$}'>").expect("memory can be written to");
         out.extend_from_slice(&self.marker);
-        write!(out, "{number:0DIGITS$}:{sent_us:0DIGITS$}:").expect("memory can be written to");
+        write!(out, "{number:0DIGITS_PER_NUMBER$}:{sent_us:0DIGITS_PER_NUMBER$}:").expect("memory can be written to");
         out.extend_from_slice(&self.suffix);
     }
 }
@@ -149,7 +149,7 @@ impl ProbeReader {
 
 fn parse(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
-    Some(Probe { number: number(&numbers[..DIGITS])?, sent_us: number(&numbers[DIGITS + 1..NUMBERS_LEN - 1])? })
+    Some(Probe { number: number(&numbers[..DIGITS_PER_NUMBER])?, sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..NUMBERS_LEN - 1])? })
 }
 
 #[cfg(test)]

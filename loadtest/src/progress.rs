@@ -30,15 +30,16 @@ pub struct Snapshot {
     /// The number of completed items.
     pub done: u64,
     /// The total number of items; 0 if unknown.
-    pub of: u64,
+    #[serde(rename = "of")]
+    pub total: u64,
 }
 
 impl Progress {
-    /// Starts a new stage with `of` items.
-    pub fn begin_stage(&self, stage: &str, of: u64) {
+    /// Starts a new stage with `total` items.
+    pub fn begin_stage(&self, stage: &str, total: u64) {
         stage.clone_into(&mut self.stage.lock().unwrap_or_else(PoisonError::into_inner));
         self.done.store(0, Ordering::Relaxed);
-        self.total.store(of, Ordering::Relaxed);
+        self.total.store(total, Ordering::Relaxed);
     }
 
     /// Adds `count` completed items.
@@ -62,7 +63,7 @@ impl Progress {
         Snapshot {
             stage: self.stage.lock().unwrap_or_else(PoisonError::into_inner).clone(),
             done: self.done.load(Ordering::Relaxed),
-            of: self.total.load(Ordering::Relaxed),
+            total: self.total.load(Ordering::Relaxed),
         }
     }
 
@@ -82,7 +83,7 @@ impl Snapshot {
         Self {
             stage: snapshots.first().map(|first| first.stage.clone()).unwrap_or_default(),
             done: snapshots.iter().map(|it| it.done).sum(),
-            of: snapshots.iter().map(|it| it.of).sum(),
+            total: snapshots.iter().map(|it| it.total).sum(),
         }
     }
 
@@ -90,9 +91,9 @@ impl Snapshot {
     fn text(&self, per_second: f64, elapsed: Duration) -> String {
         let seconds = elapsed.as_secs();
         match self {
-            Self { stage, done: 0, of: 0 } => format!("{stage}, {seconds} s"),
-            Self { stage, done, of: 0 } => format!("{stage}: {done} ({per_second:.0}/s), {seconds} s"),
-            Self { stage, done, of } => format!("{stage}: {done} of {of} ({per_second:.0}/s), {seconds} s"),
+            Self { stage, done: 0, total: 0 } => format!("{stage}, {seconds} s"),
+            Self { stage, done, total: 0 } => format!("{stage}: {done} ({per_second:.0}/s), {seconds} s"),
+            Self { stage, done, total } => format!("{stage}: {done} of {total} ({per_second:.0}/s), {seconds} s"),
         }
     }
 }
@@ -159,12 +160,12 @@ mod tests {
             () = one => {}
         }
         finished.await;
-        assert_eq!(progress.snapshot(), Snapshot { stage: "logging in".into(), done: 3, of: 3 });
+        assert_eq!(progress.snapshot(), Snapshot { stage: "logging in".into(), done: 3, total: 3 });
     }
 
     #[test]
     fn progress_line_shows_stage_counts_rate_and_time() {
-        let one = Snapshot { stage: "logging in".into(), done: 500, of: 1000 };
+        let one = Snapshot { stage: "logging in".into(), done: 500, total: 1000 };
         let both = Snapshot::sum(&[one.clone(), Snapshot { done: 20, ..one }]);
         assert_eq!(both.text(51.4, Duration::from_millis(7900)), "logging in: 520 of 2000 (51/s), 7 s");
         let idle = Snapshot { stage: "holding".into(), ..Snapshot::default() };

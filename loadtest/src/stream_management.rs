@@ -191,15 +191,15 @@ mod tests {
         assert!(refused.expect("an answer").is_err());
     }
 
-    const TRAFFIC: &[u8] = b"<message from='a'><body>1</body><x xmlns='r'/></message><r xmlns='urn:xmpp:sm:3'/>\
+    const SAMPLE_STREAM: &[u8] = b"<message from='a'><body>1</body><x xmlns='r'/></message><r xmlns='urn:xmpp:sm:3'/>\
                              <message><result/><body>2</body></message><a h='7' xmlns='urn:xmpp:sm:3'/>\
                              <a xmlns=\"urn:xmpp:sm:3\" h=\"9\"/>";
 
     #[test]
     fn stanzas_ack_requests_and_acks_are_found_at_any_chunk_size() {
-        for size in 1..=TRAFFIC.len() {
+        for size in 1..=SAMPLE_STREAM.len() {
             let mut counter = AckCounter::default();
-            let newly_acked: u32 = TRAFFIC.chunks(size).map(|chunk| counter.scan(chunk)).sum();
+            let newly_acked: u32 = SAMPLE_STREAM.chunks(size).map(|chunk| counter.scan(chunk)).sum();
             assert_eq!((newly_acked, counter.handled), (9, 2), "in pieces of {size} bytes");
             assert_eq!(counter.take_pending_ack().as_deref(), Some(&b"<a xmlns='urn:xmpp:sm:3' h='2'/>"[..]));
             assert_eq!(counter.take_pending_ack(), None);

@@ -137,12 +137,12 @@ impl Target {
 
     fn local_address(&self, number: usize, server: SocketAddr) -> Option<SocketAddr> {
         /// The first source address, 127.1.0.1, which avoids listeners on 127.0.0.x.
-        const FIRST: u32 = 0x7f01_0001;
+        const FIRST_SOURCE_ADDRESS: u32 = 0x7f01_0001;
         let count = self.arguments.local_addresses.min(0xffff);
         if count == 0 || !server.is_ipv4() || !server.ip().is_loopback() {
             return None;
         }
-        let address = Ipv4Addr::from_bits(FIRST + number as u32 % count);
+        let address = Ipv4Addr::from_bits(FIRST_SOURCE_ADDRESS + number as u32 % count);
         Some(SocketAddr::new(IpAddr::V4(address), 0))
     }
 }

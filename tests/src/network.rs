@@ -51,7 +51,7 @@ ip -n \"$1\" link set wire up
 ip -n \"$1\" link set lo up";
 
 /// The nftables rules. `silenced` holds the senders whose packets are all dropped, and `weather` drops packets from any sender.
-const RULES: &str = "
+const NFTABLES_RULES: &str = "
 table inet faults {
     set silenced {
         type ipv4_addr
@@ -88,7 +88,7 @@ impl Network {
         let number = u8::try_from(self.hosts.len() + 1).expect("a small network");
         let host = Host { name: name.to_owned(), address: Ipv4Addr::new(10, 0, 0, number) };
         run(Command::new("sh").args(["-ec", HOST_SCRIPT, "sh", name, &host.address.to_string()]), "");
-        host.nft(RULES);
+        host.nft(NFTABLES_RULES);
         self.hosts.push(host.clone());
         host
     }
@@ -156,7 +156,7 @@ impl Network {
             if host.qdisc("show", &[]).contains("tbf") {
                 host.qdisc("del", &["root"]);
             }
-            host.nft(&format!("delete table inet faults\n{RULES}"));
+            host.nft(&format!("delete table inet faults\n{NFTABLES_RULES}"));
         }
     }
 
@@ -211,10 +211,10 @@ mod tests {
     use crate::{sandbox, until};
 
     /// An echo server process on a host.
-    struct Echo(std::process::Child);
+    struct EchoServer(std::process::Child);
 
     /// A script that runs an echo server on port 7 of the address in its first argument.
-    const ECHO: &str = "
+    const ECHO_SERVER_SCRIPT: &str = "
 import socket, sys
 listener = socket.create_server((sys.argv[1], 7))
 while True:
@@ -223,14 +223,14 @@ while True:
         connection.sendall(data)
 ";
 
-    impl Echo {
+    impl EchoServer {
         fn start_on(host: &Host) -> Self {
-            let child = host.command("python3").args(["-c", ECHO, &host.address.to_string()]).spawn();
+            let child = host.command("python3").args(["-c", ECHO_SERVER_SCRIPT, &host.address.to_string()]).spawn();
             Self(child.expect("python3 is installed"))
         }
     }
 
-    impl Drop for Echo {
+    impl Drop for EchoServer {
         fn drop(&mut self) {
             // The echo server runs until it is killed.
             let _ = self.0.kill().and_then(|()| self.0.wait());
@@ -250,7 +250,7 @@ while True:
             let mut network = Network::build();
             let hosts = ["one", "two", "three"].map(|name| network.add_host(name));
             let [one, two, three] = &hosts;
-            let _echoes = hosts.each_ref().map(Echo::start_on);
+            let _echoes = hosts.each_ref().map(EchoServer::start_on);
             for host in &hosts {
                 until("every echo server to listen", async || can_connect(one, host).then_some(())).await;
             }
@@ -274,7 +274,7 @@ while True:
         sandbox::run(async {
             let mut network = Network::build();
             let host = network.add_host("one");
-            let _echo = Echo::start_on(&host);
+            let _echo = EchoServer::start_on(&host);
             let address = (host.address, 7);
             let mut connection =
                 until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;

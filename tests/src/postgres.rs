@@ -12,19 +12,19 @@ use tokio::sync::OnceCell;
 use crate::network::Host;
 
 /// The URL of the run's shared server.
-static SERVER: OnceCell<String> = OnceCell::const_new();
+static SHARED_SERVER_URL: OnceCell<String> = OnceCell::const_new();
 
 /// Creates a new, empty database and returns its URL.
 ///
 /// # Panics
 /// PostgreSQL is not available.
 pub async fn create_database() -> String {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let server = SERVER.get_or_init(async || match std::env::var("VESTA_TEST_POSTGRES") {
+    static NEXT_DATABASE_NUMBER: AtomicU32 = AtomicU32::new(0);
+    let server = SHARED_SERVER_URL.get_or_init(async || match std::env::var("VESTA_TEST_POSTGRES") {
         Ok(url) if !url.is_empty() => url,
         _ => run_script(&["start"], None).await,
     });
-    let name = format!("e2e_{}_{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
+    let name = format!("e2e_{}_{}", std::process::id(), NEXT_DATABASE_NUMBER.fetch_add(1, Ordering::Relaxed));
     create(server.await, &name).await
 }
 

@@ -25,7 +25,7 @@ use crate::contacts::send_initial_presence;
 use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
-use crate::pair::{ACKNOWLEDGED, Pacing, Pair, SharedState};
+use crate::pair::{ACK_LATENCY_NAME, Pacing, Pair, SharedState};
 use crate::probe::ProbeWriter;
 use crate::process::Processes;
 use crate::recorder::Recorder;
@@ -131,7 +131,7 @@ impl Chat {
         let report = report
             .with_cost("messages", run.tally.events(), &run.cost())
             .with_latencies(&run.tally.latencies)
-            .with_named_latencies(ACKNOWLEDGED, &run.tally)
+            .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
         let counts = ["lost", "doubled", "overtaken", "refused", "unsent", "unacknowledged"];
         counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name)))

@@ -32,7 +32,7 @@ pub struct Mixed {
     #[command(flatten)]
     contacts: ContactArguments,
     #[command(flatten)]
-    habits: Behavior,
+    behavior: Behavior,
     /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
@@ -90,7 +90,7 @@ impl Scenario for Mixed {
         let end = Instant::now() + Duration::from_secs(self.seconds);
         for user in users {
             let random = Random::new(self.seed, user.number as u64);
-            tasks.spawn(SimulatedUser::new(user, groups.clone(), self.habits, random, recorder.clone()).run(end));
+            tasks.spawn(SimulatedUser::new(user, groups.clone(), self.behavior, random, recorder.clone()).run(end));
         }
         while let Some(ended) = tasks.join_next().await {
             tally.merge(ended.map_err(Error::task)??);

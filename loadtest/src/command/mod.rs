@@ -97,7 +97,7 @@ struct ScenarioCommand<S: Args> {
     #[command(flatten)]
     scenario: S,
     #[command(flatten)]
-    crew: WorkerArguments,
+    worker_arguments: WorkerArguments,
     /// Name of the system under test, as shown in the results.
     #[arg(long)]
     label: Option<String>,
@@ -106,7 +106,7 @@ struct ScenarioCommand<S: Args> {
 impl<S: Args + Scenario> ScenarioCommand<S> {
     fn run(self) -> Result<Option<Report>, Error> {
         let metadata = RunMetadata::now(self.label);
-        let report = self.crew.run(&self.scenario)?;
+        let report = self.worker_arguments.run(&self.scenario)?;
         Ok(report.map(|report| metadata.add_to(report)))
     }
 }

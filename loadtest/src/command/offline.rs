@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::for_each::for_each;
 use crate::login::log_in;
 use crate::order::SequenceTracker;
-use crate::pair::ACKNOWLEDGED;
+use crate::pair::ACK_LATENCY_NAME;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
 use crate::process::Processes;
 use crate::progress::Progress;
@@ -117,7 +117,7 @@ impl Scenario for Offline {
         let report = with_phase(report, "stored", messages, &run.cost_between(Barrier::Connected, Barrier::Begin));
         let report = with_phase(report, "fetched", messages, &run.cost())
             .with_latencies(&run.tally.latencies)
-            .with_named_latencies(ACKNOWLEDGED, &run.tally)
+            .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
         let counts = ["lost", "doubled", "overtaken", "refused"];
         Ok(counts.into_iter().fold(report, |report, name| report.with(name, run.tally.count(name))))
@@ -168,7 +168,7 @@ impl Offline {
                 let got = format!("{until}, of {}", sent_us.len());
                 return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
             };
-            recorder.record_named(ACKNOWLEDGED, recorder.now_us(), covered.iter().copied());
+            recorder.record_named(ACK_LATENCY_NAME, recorder.now_us(), covered.iter().copied());
             progress.add(newly_acked);
             acknowledged = until;
         }

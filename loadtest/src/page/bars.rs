@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use super::chart::{WIDTH, colour_class};
 use super::html::Escaped;
 use super::scale::Scale;
-use crate::runs::{Spread, figure};
+use crate::runs::{MedianAndRange, figure};
 
 /// Height of a bar with its label above.
 const ROW_HEIGHT: f64 = 46.0;
@@ -27,7 +27,7 @@ pub struct Bar {
     /// The label's index among all labels of the page.
     pub colour: usize,
     /// The bar's value, with its minimum and maximum.
-    pub value: Spread,
+    pub value: MedianAndRange,
 }
 
 impl Display for BarChart {
@@ -74,7 +74,7 @@ mod tests {
     #[test]
     fn bars_are_as_long_as_their_values_and_carry_them_as_text() {
         let bar = |label: &str, values: &[f64]| {
-            let value = Spread::of(values.iter().copied()).expect("values");
+            let value = MedianAndRange::from_values(values.iter().copied()).expect("values");
             Bar { label: label.into(), colour: 0, value }
         };
         let bars = vec![bar("vesta", &[1.0]), bar("R&D", &[3.0, 4.0, 5.0])];

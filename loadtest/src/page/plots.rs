@@ -11,17 +11,17 @@ const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
 pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
-    const COSTS: [(&str, &str); 2] = [
+    const COST_FIGURES: [(&str, &str); 2] = [
         (figure::CPU, "CPU seconds of the server per 100,000 events"),
         ("bytes_per_session", "Memory of the server per session, in bytes"),
     ];
     let chart_for = |(figure, caption)| bar_chart(group, labels, figure, caption);
-    COSTS.into_iter().find_map(chart_for)
+    COST_FIGURES.into_iter().find_map(chart_for)
 }
 
 fn bar_chart(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
     let bar = |series: &Series| {
-        let value = series.spread(figure)?;
+        let value = series.median_and_range(figure)?;
         Some(Bar { label: series.label.to_owned(), colour: colour(series, labels), value })
     };
     let bars: Vec<Bar> = group.series.iter().filter_map(bar).collect();
@@ -55,7 +55,7 @@ fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str)
     let x = Axis { scale: x, ticks: shown.map(|(position, text)| (*position, (*text).to_owned())).collect() };
     Some(Chart {
         caption: format!("{subject} in ms by percentile, logarithmic"),
-        description: describe(group, &format!("{prefix}p99_ms"), "99 % within", "ms"),
+        description: describe_medians(group, &format!("{prefix}p99_ms"), "99 % within", "ms"),
         x,
         y,
         lines,
@@ -112,9 +112,9 @@ fn max_coordinates(lines: &[Line]) -> Option<(f64, f64)> {
 }
 
 /// Describes each label's median in words.
-fn describe(group: &Group, name: &str, before: &str, unit: &str) -> String {
+fn describe_medians(group: &Group, name: &str, before: &str, unit: &str) -> String {
     let describe_series = |series: &Series| {
-        let median = figure::format(series.spread(name)?.median);
+        let median = figure::format(series.median_and_range(name)?.median);
         Some(format!("{}: {before} {median} {unit}", series.label))
     };
     group.series.iter().filter_map(describe_series).collect::<Vec<_>>().join(", ")

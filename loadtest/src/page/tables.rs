@@ -1,22 +1,22 @@
 //! Builds the tables of a report page: the test environments, a CPU overview, and each scenario's figures.
 
 use super::html::{Cell, Table};
-use crate::runs::{Group, Series, Spread, figure};
+use crate::runs::{Group, Series, MedianAndRange, figure};
 
 /// The machines and software versions of the runs, by label.
 pub fn environments(groups: &[Group]) -> Table {
-    const FIELDS: [&str; 3] = ["server", "version", "machine"];
-    const TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
+    const ENVIRONMENT_FIELDS: [&str; 3] = ["server", "version", "machine"];
+    const COLUMN_TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
     let rows = labels(groups).into_iter().map(|label| {
         let series: Vec<&Series> = all_series(groups).filter(|series| series.label == label).collect();
         let mut cells: Vec<Cell> =
-            FIELDS.iter().map(|name| Cell::new(distinct_values(&series, name).join("; "))).collect();
+            ENVIRONMENT_FIELDS.iter().map(|name| Cell::new(distinct_values(&series, name).join("; "))).collect();
         cells.push(Cell::new(time_range(distinct_values(&series, "started"))));
         (Cell::new(label), cells)
     });
     Table {
         caption: "What ran, where and when".into(),
-        columns: TITLES.map(str::to_owned).into(),
+        columns: COLUMN_TITLES.map(str::to_owned).into(),
         rows: rows.collect(),
         is_numeric: false,
     }
@@ -26,12 +26,12 @@ pub fn environments(groups: &[Group]) -> Table {
 pub fn overview(groups: &[Group]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &Group| {
-        let spread = |label: &&str| group.series.iter().find(|series| series.label == *label)?.spread(figure::CPU);
+        let spread = |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::CPU);
         let note = (!group.parameters.is_empty()).then(|| group.parameters.clone());
         let header = Cell { text: group.scenario.to_owned(), note };
         (header, labels.iter().map(|label| cell(spread(label))).collect())
     };
-    let measured = groups.iter().filter(|group| group.series.iter().any(|it| it.spread(figure::CPU).is_some()));
+    let measured = groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::CPU).is_some()));
     let rows: Vec<_> = measured.map(row).collect();
     (!rows.is_empty()).then(|| Table {
         caption: "CPU seconds of the server per 100,000 events: median (least–greatest)".into(),
@@ -43,12 +43,12 @@ pub fn overview(groups: &[Group]) -> Option<Table> {
 
 /// The headline figures of one scenario: a row for each label.
 pub fn headline_figures(group: &Group) -> Table {
-    let has_any = |name: &str| group.series.iter().filter_map(|it| it.spread(name)).any(|spread| spread.max > 0.0);
+    let has_any = |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
     let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
     let figures: Vec<&str> = group.figures().into_iter().filter(is_shown).collect();
     let row = |series: &Series| {
         let runs = Cell::new(series.runs.len().to_string());
-        let cells = figures.iter().map(|name| cell(series.spread(name)));
+        let cells = figures.iter().map(|name| cell(series.median_and_range(name)));
         (Cell::new(series.label), std::iter::once(runs).chain(cells).collect())
     };
     let titles = figures.iter().map(|name| figure::title(name));
@@ -63,7 +63,7 @@ pub fn headline_figures(group: &Group) -> Table {
 /// All figures of one scenario: a row for each figure, a column for each label.
 pub fn all_figures(group: &Group) -> Table {
     let row = |name: &str| {
-        let cells = group.series.iter().map(|series| cell(series.spread(name)));
+        let cells = group.series.iter().map(|series| cell(series.median_and_range(name)));
         (Cell::new(figure::title(name)), cells.collect())
     };
     let labels = group.series.iter().map(|series| series.label.to_owned());
@@ -108,7 +108,7 @@ fn time_range(mut times: Vec<String>) -> String {
     }
 }
 
-fn cell(spread: Option<Spread>) -> Cell {
+fn cell(spread: Option<MedianAndRange>) -> Cell {
     let Some(spread) = spread else { return Cell::new("–") };
     let [median, min, max] = [spread.median, spread.min, spread.max].map(figure::format);
     let note = (spread.count > 1 && min != max).then(|| format!("({min}–{max})"));

@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 use crate::error::Error;
 
 pub use series::{Group, Series, group_runs};
-pub use spread::Spread;
+pub use spread::MedianAndRange;
 
 /// The metadata fields of a run, which are neither parameters nor figures.
 const METADATA_FIELDS: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];

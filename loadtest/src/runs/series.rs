@@ -1,6 +1,6 @@
 //! Groups comparable runs: first by scenario and parameters, then by label.
 
-use super::{Run, Spread};
+use super::{Run, MedianAndRange};
 
 /// A scenario with its parameters, and all of its runs.
 #[derive(Debug)]
@@ -66,9 +66,9 @@ impl<'a> Group<'a> {
 }
 
 impl Series<'_> {
-    /// The spread of a figure over the runs, or `None` if no run has it.
-    pub fn spread(&self, figure: &str) -> Option<Spread> {
-        Spread::of(self.runs.iter().filter_map(|run| run.number(figure)))
+    /// The median and range of a figure over the runs, or `None` if no run has it.
+    pub fn median_and_range(&self, figure: &str) -> Option<MedianAndRange> {
+        MedianAndRange::from_values(self.runs.iter().filter_map(|run| run.number(figure)))
     }
 
     /// The distinct values of the runs' text field `name`, in order of first appearance.
@@ -101,8 +101,8 @@ mod tests {
         assert_eq!(titles, ["chat: pairs 100", "chat: pairs 5"]);
         let [vesta, ejabberd] = &groups[0].series[..] else { panic!("two labels") };
         assert_eq!((vesta.label, vesta.runs.len()), ("vesta", 2));
-        assert_eq!(vesta.spread("p99_ms").map(|it| it.median), Some(2.0));
-        assert_eq!(ejabberd.spread("lost"), None);
+        assert_eq!(vesta.median_and_range("p99_ms").map(|it| it.median), Some(2.0));
+        assert_eq!(ejabberd.median_and_range("lost"), None);
         assert_eq!(vesta.distinct_values("version"), ["1"]);
         assert_eq!(groups[0].figures(), ["p99_ms", "lost"]);
     }

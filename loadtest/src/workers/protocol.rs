@@ -40,7 +40,7 @@ mod tests {
         let mut tally = Tally { timeline: vec![3, 4], accounts: vec!["load1\tsecret".into()], ..Tally::default() };
         tally.add("lost", 2);
         tally.latencies.record(1234);
-        let snapshot = Snapshot { stage: "logging in".into(), done: 3, of: 9 };
+        let snapshot = Snapshot { stage: "logging in".into(), done: 3, total: 9 };
         for line in
             [WorkerMessage::Progress(snapshot), WorkerMessage::Gate(Barrier::Begin), WorkerMessage::Tally(tally)]
         {

@@ -10,7 +10,7 @@ use crate::{Client, Error, Room};
 
 /// The PEP node that holds the bookmarks, for use with [`Client::notifications`].
 pub const NODE: &str = "urn:xmpp:bookmarks:1";
-const OPTIONS: [(&str, &str); 4] = [
+const PUBLISH_OPTIONS: [(&str, &str); 4] = [
     ("persist_items", "true"),
     ("max_items", "max"),
     ("send_last_published_item", "never"),
@@ -85,11 +85,11 @@ impl Client {
             .with("autojoin", bookmark.autojoin.to_string());
         let conference = conference.with_children(texts.into_iter().flatten().chain(bookmark.extensions.clone()));
         let (node, id) = (self.personal_node(NODE), Some(bookmark.room.as_str()));
-        match node.publish_with(id, conference.clone(), &OPTIONS).await {
+        match node.publish_with(id, conference.clone(), &PUBLISH_OPTIONS).await {
             // The node is configured differently, or the server supports only some of these publish options.
             Err(Error::Refused(_)) => {
-                if not_found_as_none(node.configure(&OPTIONS).await)?.is_none() {
-                    node.create(&OPTIONS).await?;
+                if not_found_as_none(node.configure(&PUBLISH_OPTIONS).await)?.is_none() {
+                    node.create(&PUBLISH_OPTIONS).await?;
                 }
                 node.publish_with(id, conference, &[("access_model", "whitelist")]).await.map(drop)
             }

@@ -26,6 +26,6 @@ impl Client {
     /// The number of messages dropped as forgeries: carbons that did not come from the client's own account (threat T24), and results from
     /// an archive that was not queried.
     pub fn forged(&self) -> u64 {
-        self.forged.load(Ordering::Relaxed)
+        self.forged_stanza_count.load(Ordering::Relaxed)
     }
 }

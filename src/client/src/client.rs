@@ -29,7 +29,7 @@ use crate::{Error, random, stanza};
 pub struct Client {
     commands: mpsc::Sender<Box<Command>>,
     session: watch::Receiver<Option<Arc<SessionInfo>>>,
-    pub(crate) forged: Arc<AtomicU64>,
+    pub(crate) forged_stanza_count: Arc<AtomicU64>,
     pub(crate) registry: Arc<Registry>,
     /// Network settings for HTTP and bytestreams.
     #[cfg(feature = "files")]
@@ -76,7 +76,7 @@ impl Client {
         let info = SessionInfo { jid: jid.clone(), features, tls: stream.tls().cloned() };
         let (session, session_rx) = watch::channel(Some(Arc::new(info)));
         let (closing, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let (timeouts, forged) = (config.timeouts, Arc::new(AtomicU64::new(0)));
+        let (timeouts, forged_stanza_count) = (config.timeouts, Arc::new(AtomicU64::new(0)));
         let registry = Arc::<Registry>::default();
         #[cfg(feature = "files")]
         let network = Arc::new(crate::transport::Network::from_config(&config));
@@ -86,7 +86,7 @@ impl Client {
             pending: PendingRequests::default(),
             presence: None,
             rooms: Rooms::default(),
-            forged: forged.clone(),
+            forged_stanza_count: forged_stanza_count.clone(),
             is_first_session: true,
             config,
             commands: commands_rx,
@@ -102,7 +102,7 @@ impl Client {
         let client = Self {
             commands,
             session: session_rx,
-            forged,
+            forged_stanza_count,
             registry,
             #[cfg(feature = "files")]
             network,

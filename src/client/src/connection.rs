@@ -78,7 +78,7 @@ pub(crate) struct Connection {
     /// The joined rooms.
     pub rooms: Rooms,
     /// The number of messages dropped as forgeries.
-    pub forged: Arc<AtomicU64>,
+    pub forged_stanza_count: Arc<AtomicU64>,
     /// Whether this is the client's first session.
     pub is_first_session: bool,
     pub closing: CancellationToken,

@@ -44,7 +44,7 @@ pub enum ChatState {
     Gone,
 }
 
-const STATES: [(ChatState, &str); 5] = [
+const CHAT_STATE_NAMES: [(ChatState, &str); 5] = [
     (ChatState::Active, "active"),
     (ChatState::Composing, "composing"),
     (ChatState::Paused, "paused"),
@@ -115,7 +115,7 @@ pub fn chat_state(kind: MessageType, to: impl Into<Jid>, state: ChatState) -> En
         kind,
         to.into(),
         None,
-        STATES.iter().filter(|(it, _)| *it == state).map(|(_, name)| Element::new(ns::CHAT_STATES, name)),
+        CHAT_STATE_NAMES.iter().filter(|(it, _)| *it == state).map(|(_, name)| Element::new(ns::CHAT_STATES, name)),
     )
 }
 
@@ -169,7 +169,7 @@ impl Message {
             }),
             subject: element.child(ns::CLIENT, "subject").map(Element::text),
             thread: element.child(ns::CLIENT, "thread").map(Element::text),
-            state: STATES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
+            state: CHAT_STATE_NAMES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),

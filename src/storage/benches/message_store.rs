@@ -102,12 +102,12 @@ impl DatabaseLocation {
 
 /// CPU time of this process and of PostgreSQL's, in seconds.
 #[derive(Clone, Copy)]
-struct Cpu {
+struct CpuTimes {
     this_process: f64,
     database: f64,
 }
 
-impl Cpu {
+impl CpuTimes {
     fn now() -> Self {
         let mut database = 0.0;
         for process in std::fs::read_dir("/proc").expect("Linux").flatten() {
@@ -179,7 +179,7 @@ async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in
         ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     }
     let latencies = Arc::new(parking_lot::Mutex::new(Vec::with_capacity(rows as usize)));
-    let (cpu, written, started) = (Cpu::now(), location.bytes_written().await, Instant::now());
+    let (cpu, written, started) = (CpuTimes::now(), location.bytes_written().await, Instant::now());
     let mut rng = 1_u64;
     for message in 0..rows / 2 {
         if let Some(ticks) = &mut ticks
@@ -204,7 +204,7 @@ async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in
         }
     }
     let _all = permits.acquire_many(in_flight as u32 * 2).await.expect("open");
-    let (after, written) = (Cpu::now(), location.bytes_written().await - written);
+    let (after, written) = (CpuTimes::now(), location.bytes_written().await - written);
     let per_row = |seconds: f64| seconds * 1e6 / rows as f64;
     let mut latencies = std::mem::take(&mut *latencies.lock());
     latencies.sort_unstable();
@@ -260,12 +260,12 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
         ("what waits, of which there is nothing", StoredQuery { view: View::Waiting, ..all }),
     ];
     for (name, query) in queries {
-        let (cpu, times) = (Cpu::now(), 500);
+        let (cpu, times) = (CpuTimes::now(), 500);
         let mut found = 0;
         for _ in 0..times {
             found = store.log_page(&romeo, &query).await.expect("reads").len();
         }
-        let after = Cpu::now();
+        let after = CpuTimes::now();
         let per_page = |seconds: f64| seconds * 1e6 / f64::from(times);
         let (this_process, database) =
             (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
@@ -276,11 +276,11 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
 
 /// Measures the cost of pruning part of a long archive.
 async fn prune(store: &SqlStore, before: StoredId) {
-    let (cpu, mut pruned) = (Cpu::now(), 0);
+    let (cpu, mut pruned) = (CpuTimes::now(), 0);
     for _ in 0..20 {
         pruned += store.log_prune("montague.example", before, 500).await.expect("pruned");
     }
-    let after = Cpu::now();
+    let after = CpuTimes::now();
     let per_entry = |seconds: f64| seconds * 1e6 / pruned as f64;
     let (this_process, database) =
         (per_entry(after.this_process - cpu.this_process), per_entry(after.database - cpu.database));

@@ -15,22 +15,22 @@ use crate::fault::Fault;
 use crate::operation::subscription_name;
 
 /// One statement, so that the version and the items come from one snapshot.
-pub(crate) static ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
+pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
     statement(
         "COALESCE(a.roster_version, 0) AS roster_version, i.contact, i.name, i.item_groups, i.subscription, \
          i.pending_out, i.pending_in, i.approved, i.listed",
         "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
     )
 });
-pub(crate) static KEYS: LazyLock<BulkStatement> =
+pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> =
     LazyLock::new(|| statement("d.key", "LEFT JOIN account_data d ON d.account = rows.account"));
-pub(crate) static VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
+pub(crate) static SELECT_DATA_VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
     statement(
         "(SELECT value FROM account_data d WHERE d.account = rows.account AND d.key = rows.argument) AS value",
         "",
     )
 });
-pub(crate) static LAST_ITEM: LazyLock<BulkStatement> = LazyLock::new(|| {
+pub(crate) static SELECT_LAST_ITEM: LazyLock<BulkStatement> = LazyLock::new(|| {
     let of_last_item = |column| {
         format!(
             "(SELECT {column} FROM collection_items i WHERE i.account = rows.account AND i.collection = rows.argument \
@@ -50,11 +50,11 @@ pub(crate) struct AccountReads {
 
 impl AccountReads {
     pub(crate) fn new(start: impl Fn(&'static LazyLock<BulkStatement>) -> BatchedRead) -> Self {
-        Self { rosters: start(&ROSTER), keys: start(&KEYS), values: start(&VALUE), last_items: start(&LAST_ITEM) }
+        Self { rosters: start(&SELECT_ROSTER), keys: start(&SELECT_DATA_KEYS), values: start(&SELECT_DATA_VALUE), last_items: start(&SELECT_LAST_ITEM) }
     }
 
-    pub(crate) fn level(&self) -> QueueLevel {
-        [&self.rosters, &self.keys, &self.values, &self.last_items].into_iter().map(BatchedRead::level).collect()
+    pub(crate) fn queue_level(&self) -> QueueLevel {
+        [&self.rosters, &self.keys, &self.values, &self.last_items].into_iter().map(BatchedRead::queue_level).collect()
     }
 
     pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {

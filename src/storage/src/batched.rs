@@ -69,7 +69,7 @@ impl BatchedRead {
         self.0.capacity() == 0
     }
 
-    pub(crate) fn level(&self) -> QueueLevel {
+    pub(crate) fn queue_level(&self) -> QueueLevel {
         QueueLevel::of(QUEUED_READS_MAX - self.0.capacity(), QUEUED_READS_MAX)
     }
 }

@@ -5,7 +5,7 @@ use vesta_engine::StoreError;
 
 use crate::SqlStore;
 
-pub(crate) const RAISE: &str = "INSERT INTO deployment_counters (name, value) VALUES ('cache_epoch', 1) \
+pub(crate) const INCREMENT_EPOCH: &str = "INSERT INTO deployment_counters (name, value) VALUES ('cache_epoch', 1) \
                                 ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1";
 
 impl SqlStore {
@@ -17,6 +17,6 @@ impl SqlStore {
 
     /// Makes all routers drop their caches of offline accounts.
     pub async fn raise_cache_epoch(&self) -> Result<(), StoreError> {
-        self.reader.rows(RAISE, &[]).await.map(drop)
+        self.reader.rows(INCREMENT_EPOCH, &[]).await.map(drop)
     }
 }

@@ -17,10 +17,10 @@ macro_rules! granted_values {
     };
 }
 
-const VALUE_HOLDERS: &str =
+const SELECT_GRANTING_ACCOUNTS: &str =
     concat!("SELECT account ", granted_values!(), " AND account > $2 ORDER BY account LIMIT $3");
-const VALUES: &str = concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
-const ROSTER_HOLDERS: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
+const SELECT_GRANTED_VALUES: &str = concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
+const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";
 
@@ -35,15 +35,15 @@ pub(crate) async fn find_for_grantee(
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
         let (from, count) = (Value::Text(&after), Value::number(limit as u64));
-        let rosters = query_holders(reader, ROSTER_HOLDERS, &[Value::Text(account.as_str()), from, count]).await?;
-        let values = query_holders(reader, VALUE_HOLDERS, &[suffix, from, count]).await?;
+        let rosters = query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
+        let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
         // If a list reached `limit`, the page ends at its last holder. If both did, it ends at the smaller of the two.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
         let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
         let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
         let mut grants = Vec::from_iter(in_page.map(|holder| Grant { holder: holder.clone(), value: None }));
-        for row in reader.rows(VALUES, &[suffix, from, Value::Text(end)]).await? {
+        for row in reader.rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
             let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
             if is_granted_to(&key, account) {
                 grants.push(Grant { holder: read_account_jid(&row)?, value: Some((key, value)) });
@@ -57,7 +57,7 @@ pub(crate) async fn find_for_grantee(
     }
 }
 
-async fn query_holders(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
+async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
     Ok(reader.rows(sql, values).await?.iter().map(read_account_jid).collect::<Result<_, _>>()?)
 }
 

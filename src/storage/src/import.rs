@@ -267,7 +267,7 @@ impl Writer {
             .await?
             > 0
         {}
-        self.connection.execute(crate::cache_epoch::RAISE, &[]).await?;
+        self.connection.execute(crate::cache_epoch::INCREMENT_EPOCH, &[]).await?;
         self.connection.close().await;
         Ok(())
     }

@@ -243,7 +243,7 @@ impl SqlStore {
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let (verifiers, reads) = (Verifiers(start(&verifiers::VERIFIER)), AccountReads::new(start));
+        let (verifiers, reads) = (Verifiers(start(&verifiers::SELECT_VERIFIER)), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
@@ -286,9 +286,9 @@ impl SqlStore {
 
     /// Samples the queues and the connection pool for the metrics.
     pub fn report_load(&self) {
-        metrics::WRITES.report(self.writers.iter().map(Queue::level).collect());
-        metrics::LOGIN_READS.report(self.verifiers.0.level());
-        metrics::ACCOUNT_READS.report(self.reads.level());
+        metrics::WRITES.report(self.writers.iter().map(Queue::queue_level).collect());
+        metrics::LOGIN_READS.report(self.verifiers.0.queue_level());
+        metrics::ACCOUNT_READS.report(self.reads.queue_level());
         match &*self.database {
             Database::Postgres(server) => metrics::METRICS.record_pool(&server.pool),
             Database::Sqlite { pool, .. } => metrics::METRICS.record_pool(pool),

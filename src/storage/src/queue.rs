@@ -148,7 +148,7 @@ impl Queue {
     }
 
     /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
-    pub(crate) fn level(&self) -> QueueLevel {
+    pub(crate) fn queue_level(&self) -> QueueLevel {
         let bytes = QueueLevel::of(self.budget.0.load(Ordering::Relaxed), QUEUED_BYTES_MAX);
         QueueLevel::of(self.queued_writes(), QUEUED_WRITES_MAX).merge(QueueLevel { items: 0, ..bytes })
     }

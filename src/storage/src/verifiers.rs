@@ -16,7 +16,7 @@ use crate::operation::hash_name;
 
 /// Skips locked accounts. Also skips accounts that an external provider has taken over, whose verifiers release 0.1.1 did not delete: see
 /// [`Access::owner`](vesta_engine::login::Access::owner). The links to providers are read as one index range: `|| ''` prevents a lookup per key.
-pub(crate) static VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
+pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     statement(
         "salt, iterations, stored_key, server_key, alternative_keys, \
          (SELECT generation FROM accounts a WHERE a.account = rows.account) AS generation",

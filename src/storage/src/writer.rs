@@ -154,7 +154,7 @@ impl Writer {
                     self.is_retry = true;
                     parts.push(sub_batch);
                 }
-                Err(failure) => match split(sub_batch, &failure.fault) {
+                Err(failure) => match split_failed_batch(sub_batch, &failure.fault) {
                     Ok(smaller) => parts.extend(smaller.into_iter().rev()),
                     Err(sub_batch) => fail_writes(sub_batch, failure.fault),
                 },
@@ -168,7 +168,7 @@ impl Writer {
         let mut retry_state = retry.begin_operation();
         loop {
             let started = Instant::now();
-            let outcome = self.attempt(sub_batch).await;
+            let outcome = self.try_write_batch(sub_batch).await;
             METRICS.record_operation("write", started.elapsed(), outcome.is_ok());
             retry_state.record_attempt(outcome.as_ref().err().map(|failure| &failure.fault));
             match outcome {
@@ -183,7 +183,7 @@ impl Writer {
         Self { is_indexed, ..self }
     }
 
-    async fn attempt(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
+    async fn try_write_batch(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
             None => self.database.connect().await.map_err(Failure::before_commit)?,
@@ -345,7 +345,7 @@ impl<'a> AccountExistenceCache<'a> {
 
 /// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
 /// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
-fn split(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
+fn split_failed_batch(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
     let one_shard = sub_batch.iter().all(|write| write.fence.shard == sub_batch[0].fence.shard);
     match fault {
         Fault::Contended(_) | Fault::Broken(_) if !one_shard => {
@@ -403,24 +403,24 @@ mod tests {
     #[test]
     fn a_failed_batch_is_split_by_shard_and_then_in_halves() {
         let broken = Fault::Broken(String::new());
-        let parts = split([1, 1, 2, 3, 3].map(write).into(), &broken).unwrap_or_default();
+        let parts = split_failed_batch([1, 1, 2, 3, 3].map(write).into(), &broken).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
-        let parts = split([1, 1, 1].map(write).into(), &broken).unwrap_or_default();
+        let parts = split_failed_batch([1, 1, 1].map(write).into(), &broken).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1], vec![1, 1]]);
-        assert!(split([1].map(write).into(), &broken).is_err(), "a batch of one write cannot be split");
+        assert!(split_failed_batch([1].map(write).into(), &broken).is_err(), "a batch of one write cannot be split");
     }
 
     #[test]
     fn lock_contention_fails_all_writes_of_that_shard_only() {
         let contended = Fault::Contended(String::new());
-        let parts = split([1, 1, 2].map(write).into(), &contended).unwrap_or_default();
+        let parts = split_failed_batch([1, 1, 2].map(write).into(), &contended).unwrap_or_default();
         assert_eq!(shards(&parts), [vec![1, 1], vec![2]]);
-        assert!(split([1, 1].map(write).into(), &contended).is_err());
+        assert!(split_failed_batch([1, 1].map(write).into(), &contended).is_err());
     }
 
     #[test]
     fn unavailable_database_fails_the_whole_batch() {
-        assert!(split([1, 2].map(write).into(), &Fault::Unavailable(String::new())).is_err());
+        assert!(split_failed_batch([1, 2].map(write).into(), &Fault::Unavailable(String::new())).is_err());
     }
 
     #[test]

@@ -449,9 +449,9 @@ impl Envelope {
 
     /// Like [`Envelope::error`], with an application-specific condition (RFC 6120 §8.3.4).
     pub fn error_with(&self, error: &StanzaError, condition: &Element) -> Option<Self> {
-        const END: &[u8] = b"</error>";
+        const ERROR_END_TAG: &[u8] = b"</error>";
         let mut answer = self.error(error)?;
-        answer.content = [answer.content.strip_suffix(END)?, &condition.to_bytes(ns::CLIENT), END].concat().into();
+        answer.content = [answer.content.strip_suffix(ERROR_END_TAG)?, &condition.to_bytes(ns::CLIENT), ERROR_END_TAG].concat().into();
         Some(answer)
     }
 

@@ -27,8 +27,8 @@ impl BuildHasher for RandomState {
     type Hasher = FoldHasher<'static>;
 
     fn build_hasher(&self) -> Self::Hasher {
-        static SHARED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random()));
-        FoldHasher::with_seed(self.0, &SHARED)
+        static SHARED_SEED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random()));
+        FoldHasher::with_seed(self.0, &SHARED_SEED)
     }
 }
 

@@ -11,7 +11,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 const NONCE: &str = "0123456789abcdefgh";
 
-fn at_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]>) {
+fn fuzz_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]>) {
     let host = BareJid::parse("example.com").expect("a domain");
     let context = Context { host, bindings: ChannelBindings::default(), offered: vec![mechanism], nonce: NONCE.into() };
     let mut exchange = Exchange::new(mechanism, context);
@@ -28,7 +28,7 @@ fn at_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]>)
     }
 }
 
-fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
+fn fuzz_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
     let (bindings, mechanisms) = (ChannelBindings::default(), [mechanism.name().to_owned()]);
     let allowed = &[mechanism];
     let input = client::SelectionInput { mechanisms: &mechanisms, binding_types: None, bindings: &bindings, allowed };
@@ -45,9 +45,9 @@ fn at_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
 fuzz_target!(|input: &[u8]| {
     let (messages, scram) =
         (|| input.split(|byte| *byte == 0xFF), Mechanism::Scram { hash: Hash::Sha256, plus: false });
-    at_server(Mechanism::Plain, messages());
-    at_server(scram, messages());
-    at_client(scram, messages().next().unwrap_or_default(), messages().nth(1).unwrap_or_default());
+    fuzz_server(Mechanism::Plain, messages());
+    fuzz_server(scram, messages());
+    fuzz_client(scram, messages().next().unwrap_or_default(), messages().nth(1).unwrap_or_default());
     if let Ok(request) = bearer::Request::parse(input) {
         assert!(bearer::Request::parse(&request.to_bytes()).is_ok());
     }

@@ -88,11 +88,11 @@ impl Access {
     /// # Panics
     /// The command fails permanently.
     pub async fn ctl_with_retry(&self, arguments: &[&str], input: &str) -> String {
-        const TEMPORARY: [&str; 4] =
+        const TRANSIENT_ERRORS: [&str; 4] =
             ["no quorum", "temporarily unavailable", "is overloaded", "currently has no leader"];
         crate::until("the command to succeed", async || {
             let output = self.ctl(arguments, input).await;
-            let is_temporary = TEMPORARY.iter().any(|phrase| output.stderr.contains(phrase));
+            let is_temporary = TRANSIENT_ERRORS.iter().any(|phrase| output.stderr.contains(phrase));
             (!is_temporary).then(|| output.expect_success())
         })
         .await

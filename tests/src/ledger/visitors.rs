@@ -11,26 +11,26 @@ use vesta_client::{Client, Config, Error, Event, Security};
 use crate::deployment::{Access, DOMAIN};
 
 /// A set of accounts that each log in repeatedly.
-pub struct Visitors {
+pub struct LoginProbes {
     stop: CancellationToken,
-    tasks: JoinSet<VisitStats>,
+    tasks: JoinSet<LoginStats>,
 }
 
 /// The outcomes of the short-lived clients' logins.
 #[derive(Debug, Default)]
-pub struct VisitStats {
+pub struct LoginStats {
     /// The number of logins whose roster request was answered.
     pub succeeded: usize,
-    /// The number of times that a draining connection manager made a visitor move to another.
+    /// The number of times that a draining connection manager made a probe move to another.
     pub redirected: usize,
-    /// The duration of the slowest visit, including all its attempts.
+    /// The duration of the slowest login, including all its attempts.
     pub slowest: Duration,
     /// All other errors.
     pub errors: Vec<String>,
 }
 
-impl Visitors {
-    /// Starts `count` visitors, which pause between visits. `access` lists the addresses to connect to. A visitor that is turned away
+impl LoginProbes {
+    /// Starts `count` probes, which pause between logins. `access` lists the addresses to connect to. A probe that is turned away
     /// tries the next address.
     pub async fn start(count: usize, pause: Duration, admin_access: &Access, access: &Access) -> Self {
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
@@ -40,30 +40,30 @@ impl Visitors {
             let configs: Vec<_> = (0..access.starttls.len()).map(|manager| config(access, &account, manager)).collect();
             let stop = stop.clone();
             tasks.spawn(async move {
-                let mut visits = VisitStats::default();
+                let mut login_stats = LoginStats::default();
                 while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-                    let manager = number + visits.succeeded;
-                    visits.record_visit(&configs, manager).await;
+                    let manager = number + login_stats.succeeded;
+                    login_stats.record_login(&configs, manager).await;
                 }
-                visits
+                login_stats
             });
         }
         Self { stop, tasks }
     }
 
-    /// Lets every visitor finish its current visit, and sums the results.
+    /// Lets every probe finish its current login, and sums the results.
     ///
     /// # Panics
-    /// A visitor has panicked.
-    pub async fn finish(mut self) -> VisitStats {
+    /// A probe has panicked.
+    pub async fn finish(mut self) -> LoginStats {
         self.stop.cancel();
-        let mut sum = VisitStats::default();
-        while let Some(visits) = self.tasks.join_next().await {
-            let visits = visits.expect("the visitor did not panic");
-            sum.succeeded += visits.succeeded;
-            sum.redirected += visits.redirected;
-            sum.slowest = sum.slowest.max(visits.slowest);
-            sum.errors.extend(visits.errors);
+        let mut sum = LoginStats::default();
+        while let Some(login_stats) = self.tasks.join_next().await {
+            let login_stats = login_stats.expect("the probe did not panic");
+            sum.succeeded += login_stats.succeeded;
+            sum.redirected += login_stats.redirected;
+            sum.slowest = sum.slowest.max(login_stats.slowest);
+            sum.errors.extend(login_stats.errors);
         }
         sum
     }
@@ -76,12 +76,12 @@ fn config(access: &Access, account: &str, manager: usize) -> Config {
     others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))
 }
 
-impl VisitStats {
+impl LoginStats {
     /// Logs in, requests the roster and logs out. Tries the next address whenever a draining manager refuses the client.
-    async fn record_visit(&mut self, configs: &[Config], first: usize) {
+    async fn record_login(&mut self, configs: &[Config], first: usize) {
         let started_at = Instant::now();
         for attempt in 0..configs.len() {
-            match visit(configs[(first + attempt) % configs.len()].clone()).await {
+            match log_in_and_out(configs[(first + attempt) % configs.len()].clone()).await {
                 Ok(()) => {
                     self.succeeded += 1;
                     self.slowest = self.slowest.max(started_at.elapsed());
@@ -95,7 +95,7 @@ impl VisitStats {
     }
 }
 
-async fn visit(config: Config) -> Result<(), Error> {
+async fn log_in_and_out(config: Config) -> Result<(), Error> {
     let (client, mut events) = Client::connect(config).await?;
     let answered = client.roster(None).await.map(drop);
     if let Err(Error::NotConnected) = answered {

@@ -8,7 +8,7 @@ use vesta_tests::player::Player;
 use vesta_tests::run;
 
 /// How long the client takes to answer an ack request. Without backpressure the server fills the outbox meanwhile.
-const ROUND_TRIP: Duration = Duration::from_millis(50);
+const ACK_DELAY: Duration = Duration::from_millis(50);
 
 /// Sends `count` copies of a stanza at once and reads as many answers, in order. `enable` turns stream management on.
 async fn check_pipelined_requests(access: &Access, enable: Option<&str>, count: usize, stanza: &str) {
@@ -22,7 +22,7 @@ async fn check_pipelined_requests(access: &Access, enable: Option<&str>, count: 
     while received < count {
         let element = player.receive_element().await;
         if element.is(ns::STREAM_MANAGEMENT, "r") {
-            tokio::time::sleep(ROUND_TRIP).await;
+            tokio::time::sleep(ACK_DELAY).await;
             player.send(&format!("<a xmlns='{}' h='{received}'/>", ns::STREAM_MANAGEMENT)).await;
             continue;
         }

@@ -175,14 +175,14 @@ async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Pla
 #[test]
 fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
-    const HEADROOM: u64 = 4 * 1024 * 1024;
+    const MEMORY_HEADROOM_BYTES: u64 = 4 * 1024 * 1024;
     /// The sessions are divided among several accounts, because an account may have at most 64.
     const ACCOUNTS: usize = 20;
     run(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
         let manager = &mut cluster.managers[MANAGER_A];
-        let memory_limit = (manager.process.anonymous_bytes() + HEADROOM) / 9 * 10;
+        let memory_limit = (manager.process.anonymous_bytes() + MEMORY_HEADROOM_BYTES) / 9 * 10;
         manager.process_options.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
         manager.process.terminate().await;
         manager.restart();

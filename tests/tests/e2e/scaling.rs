@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use vesta_tests::deployment::{Cluster, DOMAIN, INTERNAL_PORT, Node, Options, SHARDS};
 use vesta_tests::ledger::check::{Archives, check, summary};
 use vesta_tests::ledger::clients::{Clients, Workload};
-use vesta_tests::ledger::visitors::Visitors;
+use vesta_tests::ledger::visitors::LoginProbes;
 use vesta_tests::network::Network;
 use vesta_tests::player::Player;
 use vesta_tests::process::{ProcessOptions, vesta};
@@ -27,7 +27,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
         let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
         let all_managers = cluster.access_with_future_managers();
         let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let visitors = Visitors::start(2, Duration::from_millis(500), &cluster.access, &all_managers).await;
+        let visitors = LoginProbes::start(2, Duration::from_millis(500), &cluster.access, &all_managers).await;
         let mut workload = Clients::start(plan, "scaling", &cluster.access, all_managers).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
@@ -70,9 +70,9 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
         assert_eq!((status.routers.len(), status.shards.len()), (3, SHARDS as usize));
         assert!(status.imbalance(|it| it.leader_count) <= 1, "{status:?}");
 
-        let visits = visitors.finish().await;
-        println!("{visits:#?}");
-        assert!(visits.succeeded > 0 && visits.errors.is_empty(), "{visits:#?}");
+        let login_stats = visitors.finish().await;
+        println!("{login_stats:#?}");
+        assert!(login_stats.succeeded > 0 && login_stats.errors.is_empty(), "{login_stats:#?}");
         workload.stop_and_drain().await;
         let times = workload.take_latencies();
         let late = times.iter().filter(|time| **time > NOTICEABLE_DELAY).count();
@@ -198,8 +198,8 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
 /// recover`, everything that was acknowledged is still there, and clients only have to log in again.
 #[test]
 fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
-    const LOST: [usize; 2] = [0, 2];
-    const SURVIVOR: usize = 1;
+    const LOST_ROUTERS: [usize; 2] = [0, 2];
+    const SURVIVING_ROUTER: usize = 1;
     run(async {
         let options = Options::with_overrides("cluster.rejoin = true");
         let mut cluster = Cluster::start_with_routers(3, &options, &postgres::create_database().await).await;
@@ -212,18 +212,18 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
             let (data, config) = (data.to_str().expect("a plain path"), config.to_str().expect("a plain path"));
             vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], confirmation).await
         };
-        let refused = recover(&cluster.routers[SURVIVOR], "recover\n").await;
+        let refused = recover(&cluster.routers[SURVIVING_ROUTER], "recover\n").await;
         assert!(refused.stderr.contains("a router runs at"), "{refused:?}");
 
-        for lost in LOST {
+        for lost in LOST_ROUTERS {
             cluster.routers[lost].process.kill().await;
             std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("the Raft log exists");
         }
-        let leads_nothing = async || (cluster.routers[SURVIVOR].led_shards().await == Some(0)).then_some(());
+        let leads_nothing = async || (cluster.routers[SURVIVING_ROUTER].led_shards().await == Some(0)).then_some(());
         until("the last router to lose its leaderships", leads_nothing).await;
-        let log_offset = LOST.map(|lost| cluster.routers[lost].process.log().len());
-        LOST.iter().for_each(|lost| cluster.routers[*lost].restart());
-        for (lost, log_offset) in LOST.into_iter().zip(log_offset) {
+        let log_offset = LOST_ROUTERS.map(|lost| cluster.routers[lost].process.log().len());
+        LOST_ROUTERS.iter().for_each(|lost| cluster.routers[*lost].restart());
+        for (lost, log_offset) in LOST_ROUTERS.into_iter().zip(log_offset) {
             let log = || cluster.routers[lost].process.log();
             let waits = async || log()[log_offset..].contains("waiting to be admitted").then_some(());
             until("a router without data to wait for admission", waits).await;
@@ -232,17 +232,17 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
         for router in &mut cluster.routers {
             router.process.kill().await;
         }
-        let aborted = recover(&cluster.routers[LOST[0]], "yes\n").await;
+        let aborted = recover(&cluster.routers[LOST_ROUTERS[0]], "yes\n").await;
         assert!(aborted.stderr.contains("nothing was changed"), "{aborted:?}");
         assert_eq!(workload.acked(), count_before, "a message was acked without a quorum");
-        let done = recover(&cluster.routers[LOST[0]], "recover\n").await.expect_success();
+        let done = recover(&cluster.routers[LOST_ROUTERS[0]], "recover\n").await.expect_success();
         assert!(done.contains("all clients log in again"), "{done}");
 
-        cluster.routers[LOST[0]].restart();
-        cluster.routers[LOST[0]].wait_until_ready().await;
+        cluster.routers[LOST_ROUTERS[0]].restart();
+        cluster.routers[LOST_ROUTERS[0]].wait_until_ready().await;
         // The surviving router finds that its Raft data is obsolete, and joins as a new member.
-        cluster.routers[SURVIVOR].restart();
-        cluster.routers[LOST[1]].restart();
+        cluster.routers[SURVIVING_ROUTER].restart();
+        cluster.routers[LOST_ROUTERS[1]].restart();
         cluster.wait_until_ready().await;
         cluster.wait_until_settled().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
@@ -258,18 +258,18 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
 /// As in Kubernetes: one DNS name resolves to all routers, which use the same port, and each router declares its zone.
 #[test]
 fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
-    const NAME: &str = "routers.internal";
+    const ROUTERS_DNS_NAME: &str = "routers.internal";
     const ZONES: [&str; 3] = ["east", "north", "west"];
     sandbox::run(async {
         let mut network = Network::build();
         let (_database, url) = postgres::Server::start_on(network.add_host("database")).await;
-        let options = Options::with_overrides(&format!("cluster.join = ['{NAME}:{INTERNAL_PORT}']"));
+        let options = Options::with_overrides(&format!("cluster.join = ['{ROUTERS_DNS_NAME}:{INTERNAL_PORT}']"));
         let mut zones = ZONES.iter().cycle();
         let process_options = |name: &str| {
             let host = network.add_host(name);
             let mut process_options = ProcessOptions { host: Some(host.clone()), ..ProcessOptions::default() };
             if name.starts_with("router") {
-                network.add_host_name(NAME, &host);
+                network.add_host_name(ROUTERS_DNS_NAME, &host);
                 let zone = zones.next().expect("the iterator cycles");
                 process_options.environment.push(("VESTA_CLUSTER_ZONE".into(), (*zone).into()));
             }

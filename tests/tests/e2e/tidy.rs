@@ -114,9 +114,9 @@ fn tracked_files(root: &Path) -> Vec<String> {
 
 #[test]
 fn every_cited_threat_and_fault_has_a_row() {
-    const PAGE: &str = "docs/developers/threats.md";
+    const THREATS_PAGE: &str = "docs/developers/threats.md";
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let page = std::fs::read_to_string(root.join(PAGE)).expect("the page exists");
+    let page = std::fs::read_to_string(root.join(THREATS_PAGE)).expect("the page exists");
     let defined: BTreeSet<&str> = page.lines().filter_map(|line| line.split('|').nth(1)).map(str::trim).collect();
     let (mut citations, mut undefined) = (0, Vec::new());
     for file in tracked_files(&root) {
@@ -135,5 +135,5 @@ fn every_cited_threat_and_fault_has_a_row() {
         }
     }
     assert!(citations > 0, "no citation was found below {}", root.display());
-    assert!(undefined.is_empty(), "give these ids a row in {PAGE}:\n{}", undefined.join("\n"));
+    assert!(undefined.is_empty(), "give these ids a row in {THREATS_PAGE}:\n{}", undefined.join("\n"));
 }

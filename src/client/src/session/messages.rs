@@ -60,7 +60,7 @@ impl Session<'_> {
 
     fn count_forged(&mut self, reason: &str, message: &Envelope) {
         tracing::debug!(from = ?message.from, "{reason}");
-        self.connection.forged.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        self.connection.forged_stanza_count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     }
 
     /// Handles an ordinary message, which may request or carry a receipt (XEP-0184).

@@ -13,7 +13,7 @@ use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
 
 const HOST_META_BYTES_MAX: usize = 64 * 1024;
 /// The host-meta link relations in order of preference, each with whether this build supports the transport.
-const RELATIONS: [(&str, bool); 2] = [
+const HOST_META_RELATIONS: [(&str, bool); 2] = [
     ("urn:xmpp:alt-connections:websocket", cfg!(feature = "websocket")),
     ("urn:xmpp:alt-connections:xbosh", cfg!(feature = "bosh")),
 ];
@@ -99,7 +99,7 @@ async fn discover(config: &Config) -> Result<Vec<String>, Error> {
         }
     };
     let is_secure = |url: &str| url.starts_with("wss://") || url.starts_with("https://");
-    let wanted = RELATIONS.iter().filter(|(_, is_supported)| *is_supported);
+    let wanted = HOST_META_RELATIONS.iter().filter(|(_, is_supported)| *is_supported);
     let urls: Vec<_> = wanted
         .flat_map(|(wanted, _)| links.iter().filter(move |(rel, url)| rel == wanted && is_secure(url)))
         .map(|it| it.1.clone())

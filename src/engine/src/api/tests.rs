@@ -11,19 +11,19 @@ use super::module::{Module, Spec};
 use crate::testing::World;
 
 /// A module that records its name at every hook, and acts as the first word of a message's id instructs.
-struct Spy {
+struct RecordingModule {
     name: &'static str,
     order: Order,
     calls: Arc<Mutex<Vec<String>>>,
 }
 
-impl Spy {
+impl RecordingModule {
     fn record(&self, hook: &str) {
         self.calls.lock().expect("not poisoned").push(format!("{} {hook}", self.name));
     }
 }
 
-impl Module for Spy {
+impl Module for RecordingModule {
     fn name(&self) -> &'static str {
         self.name
     }
@@ -46,7 +46,7 @@ impl Module for Spy {
 }
 
 #[async_trait]
-impl Hook<OutboundMessage> for Spy {
+impl Hook<OutboundMessage> for RecordingModule {
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         assert!(context.session.is_some());
         self.record("outbound");
@@ -59,7 +59,7 @@ impl Hook<OutboundMessage> for Spy {
 }
 
 #[async_trait]
-impl Hook<InboundMessage> for Spy {
+impl Hook<InboundMessage> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
         self.record("inbound");
         event.archived = event.stanza.id.as_deref() == Some("archive");
@@ -68,7 +68,7 @@ impl Hook<InboundMessage> for Spy {
 }
 
 #[async_trait]
-impl Hook<MessageSent> for Spy {
+impl Hook<MessageSent> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, _: &mut MessageSent) -> Flow {
         self.record("sent");
         Flow::Continue
@@ -76,7 +76,7 @@ impl Hook<MessageSent> for Spy {
 }
 
 #[async_trait]
-impl Hook<MessageDelivered> for Spy {
+impl Hook<MessageDelivered> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut MessageDelivered) -> Flow {
         self.record(&format!("delivered to {}", event.targets.len()));
         Flow::Continue
@@ -84,7 +84,7 @@ impl Hook<MessageDelivered> for Spy {
 }
 
 #[async_trait]
-impl Hook<UndeliverableMessage> for Spy {
+impl Hook<UndeliverableMessage> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut UndeliverableMessage) -> Flow {
         self.record(if event.account_exists { "undeliverable" } else { "undeliverable, no account" });
         match event.stanza.id.as_deref() {
@@ -98,7 +98,7 @@ impl Hook<UndeliverableMessage> for Spy {
 }
 
 #[async_trait]
-impl Hook<SessionAvailable> for Spy {
+impl Hook<SessionAvailable> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
         let starts_accepting = event.starts_accepting_messages();
         self.record(&format!(
@@ -110,7 +110,7 @@ impl Hook<SessionAvailable> for Spy {
 }
 
 #[async_trait]
-impl Hook<SessionUnavailable> for Spy {
+impl Hook<SessionUnavailable> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, _: &mut SessionUnavailable) -> Flow {
         self.record("unavailable");
         Flow::Continue
@@ -118,7 +118,7 @@ impl Hook<SessionUnavailable> for Spy {
 }
 
 #[async_trait]
-impl Hook<SessionEnded> for Spy {
+impl Hook<SessionEnded> for RecordingModule {
     async fn on(&self, context: &mut Context<'_>, _: &mut SessionEnded) -> Flow {
         assert!(context.sessions().is_empty());
         self.record("ended");
@@ -127,7 +127,7 @@ impl Hook<SessionEnded> for Spy {
 }
 
 #[async_trait]
-impl Hook<AccountRemoved> for Spy {
+impl Hook<AccountRemoved> for RecordingModule {
     async fn on(&self, _: &mut Context<'_>, _: &mut AccountRemoved) -> Flow {
         self.record("removed");
         Flow::Continue
@@ -137,7 +137,7 @@ impl Hook<AccountRemoved> for Spy {
 /// Returns a world with spies of these names and orders, and a function that takes the calls recorded so far.
 fn world_with_spies(spies: &[(&'static str, Order)]) -> (World, impl Fn() -> Vec<String>) {
     let calls: Arc<Mutex<Vec<String>>> = Arc::default();
-    let spy = |&(name, order): &_| Arc::new(Spy { name, order, calls: calls.clone() }) as Arc<dyn Module>;
+    let spy = |&(name, order): &_| Arc::new(RecordingModule { name, order, calls: calls.clone() }) as Arc<dyn Module>;
     let world = World::new(spies.iter().map(spy).collect());
     (world, move || std::mem::take(&mut *calls.lock().expect("not poisoned")))
 }
@@ -203,10 +203,10 @@ fn session_lifecycle_events_trigger_their_hooks() {
 }
 
 /// An IQ handler that answers a ping with the request's scope.
-struct Pong;
+struct PingHandler;
 
 #[async_trait]
-impl IqHandler for Pong {
+impl IqHandler for PingHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         assert!(!request.is_set() && request.payload()?.is(ns::PING, "ping"));
         let visible = context.presence_is_visible_to(request.from).await?;
@@ -215,7 +215,7 @@ impl IqHandler for Pong {
     }
 }
 
-impl Module for Pong {
+impl Module for PingHandler {
     fn name(&self) -> &'static str {
         "pong"
     }
@@ -234,7 +234,7 @@ impl Module for Pong {
 
 #[test]
 fn an_iq_reaches_the_handler_of_its_scope() {
-    let world = World::new(vec![Arc::new(Pong)]);
+    let world = World::new(vec![Arc::new(PingHandler)]);
     let romeo = world.connect("romeo@example.net/orchard");
     world.account("juliet@example.com");
     let scopes = [
@@ -261,7 +261,7 @@ fn an_iq_reaches_the_handler_of_its_scope() {
 
 #[test]
 fn stream_features_are_those_of_the_engine_and_of_the_modules() {
-    let world = World::new(vec![Arc::new(Pong)]);
+    let world = World::new(vec![Arc::new(PingHandler)]);
     assert_eq!(
         world.engine().stream_features("example.com"),
         "<ver xmlns='urn:xmpp:features:rosterver'/><sub xmlns='urn:xmpp:features:pre-approval'/>\

@@ -45,7 +45,7 @@ pub struct DedupTable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHash(u64);
 
-/// Maps each key to a message store id, a recorded number, or 0. The value may have [`INHERITED`] set.
+/// Maps each key to a message store id, a recorded number, or 0. The value may have [`INHERITED_BIT`] set.
 #[derive(Debug, Default)]
 struct KeyWindow {
     current: HashMap<u64, u64>,
@@ -53,7 +53,7 @@ struct KeyWindow {
 }
 
 /// The bit that marks a value as inherited. The milliseconds in an id will not reach it for more than a hundred years.
-const INHERITED: u64 = 1 << 63;
+const INHERITED_BIT: u64 = 1 << 63;
 
 impl KeyWindow {
     fn get(&self, KeyHash(key): KeyHash) -> Option<u64> {
@@ -155,7 +155,7 @@ impl AccountDedup<'_> {
             for key in self.key_hashes(DedupHashes { ingress: *ingress, origin: *origin }) {
                 let mut keys = self.table.keys();
                 if keys.get(key).is_none() {
-                    keys.insert(key, id.0 | INHERITED);
+                    keys.insert(key, id.0 | INHERITED_BIT);
                 }
             }
         }
@@ -163,7 +163,7 @@ impl AccountDedup<'_> {
 
     /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
     pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
-        self.key_hashes(hashes).find_map(|key| self.table.keys().get(key)).map(|entry| StoredId(entry & !INHERITED))
+        self.key_hashes(hashes).find_map(|key| self.table.keys().get(key)).map(|entry| StoredId(entry & !INHERITED_BIT))
     }
 
     /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller then becomes
@@ -172,8 +172,8 @@ impl AccountDedup<'_> {
         let mut is_inherited = false;
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if let Some(entry) = keys.get(key).filter(|entry| entry & INHERITED != 0) {
-                keys.insert(key, entry & !INHERITED);
+            if let Some(entry) = keys.get(key).filter(|entry| entry & INHERITED_BIT != 0) {
+                keys.insert(key, entry & !INHERITED_BIT);
                 is_inherited = true;
             }
         }
@@ -189,7 +189,7 @@ impl AccountDedup<'_> {
     pub(crate) fn forget(self, id: StoredId, hashes: DedupHashes) {
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if keys.get(key).is_some_and(|entry| entry & !INHERITED == id.0) {
+            if keys.get(key).is_some_and(|entry| entry & !INHERITED_BIT == id.0) {
                 keys.remove(key);
             }
         }

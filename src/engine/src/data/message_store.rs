@@ -20,7 +20,7 @@ use super::time::Timestamp;
 /// The number of low bits of an id that hold the counter. The higher bits hold the milliseconds.
 const COUNTER_BITS: u32 = 20;
 /// The counter's highest bit, which no count reaches, marks an entry whose archive id is opaque.
-const OPAQUE: u64 = 1 << (COUNTER_BITS - 1);
+const OPAQUE_ID_BIT: u64 = 1 << (COUNTER_BITS - 1);
 
 /// The id of an entry. Strictly increasing within an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -35,12 +35,12 @@ impl StoredId {
     /// An id of the same millisecond, not less than this one, that clients see in opaque form ([`crate::archive_ids`]).
     #[must_use]
     pub fn opaque(self) -> Self {
-        Self(self.0 | OPAQUE)
+        Self(self.0 | OPAQUE_ID_BIT)
     }
 
     /// Whether clients see this id in opaque form.
     pub fn is_opaque(self) -> bool {
-        self.0 & OPAQUE != 0
+        self.0 & OPAQUE_ID_BIT != 0
     }
 
     /// The smallest possible id of an entry that arrived at `time` or later.

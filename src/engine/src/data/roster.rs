@@ -82,7 +82,7 @@ impl RosterItem {
 
     /// Whether the item holds no state worth storing.
     pub(crate) fn is_blank(&self) -> bool {
-        !self.listed && !self.approved && State::of(self) == State::None
+        !self.listed && !self.approved && State::from_item(self) == State::None
     }
 
     /// The item as a client sees it; `None` if it is hidden.
@@ -133,7 +133,7 @@ impl Roster {
 
     /// Whether `entity`, by its bare JID, is subscribed to the account's presence.
     pub fn is_subscriber(&self, entity: &Jid) -> bool {
-        self.items.get(entity.bare_str()).is_some_and(|item| State::of(item).is_contact_subscribed())
+        self.items.get(entity.bare_str()).is_some_and(|item| State::from_item(item).is_contact_subscribed())
     }
 
     /// Whether the account is subscribed to the presence of `entity`, by its bare JID.
@@ -143,7 +143,7 @@ impl Roster {
 
     /// The contacts that are subscribed to the account's presence.
     pub fn subscribers(&self) -> impl Iterator<Item = &Jid> {
-        self.items.values().filter(|item| State::of(item).is_contact_subscribed()).map(|item| &item.contact)
+        self.items.values().filter(|item| State::from_item(item).is_contact_subscribed()).map(|item| &item.contact)
     }
 
     /// The contacts whose presence the account is subscribed to.

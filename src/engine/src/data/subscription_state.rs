@@ -53,10 +53,10 @@ pub(crate) enum Forward {
 }
 use Forward::{No, Yes};
 
-type Table = [(State, Forward, State); 9];
+type TransitionTable = [(State, Forward, State); 9];
 
 /// §A.2.1
-const SUBSCRIBE_OUT: Table = [
+const SUBSCRIBE_OUT: TransitionTable = [
     (None, Yes, NonePendingOut),
     (NonePendingOut, Yes, NonePendingOut),
     (NonePendingIn, Yes, NonePendingOutIn),
@@ -69,7 +69,7 @@ const SUBSCRIBE_OUT: Table = [
 ];
 
 /// §A.2.2
-const UNSUBSCRIBE_OUT: Table = [
+const UNSUBSCRIBE_OUT: TransitionTable = [
     (None, Yes, None),
     (NonePendingOut, Yes, None),
     (NonePendingIn, Yes, NonePendingIn),
@@ -82,7 +82,7 @@ const UNSUBSCRIBE_OUT: Table = [
 ];
 
 /// §A.2.3. In the states without `From`, a stanza that is not forwarded is a pre-approval (§3.4).
-const SUBSCRIBED_OUT: Table = [
+const SUBSCRIBED_OUT: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, From),
@@ -95,7 +95,7 @@ const SUBSCRIBED_OUT: Table = [
 ];
 
 /// §A.2.4. A stanza that is not forwarded cancels a pre-approval (§3.4).
-const UNSUBSCRIBED_OUT: Table = [
+const UNSUBSCRIBED_OUT: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, None),
@@ -108,7 +108,7 @@ const UNSUBSCRIBED_OUT: Table = [
 ];
 
 /// §A.3.1. If the contact is already subscribed (`From`), the server answers `subscribed` itself.
-const SUBSCRIBE_IN: Table = [
+const SUBSCRIBE_IN: TransitionTable = [
     (None, Yes, NonePendingIn),
     (NonePendingOut, Yes, NonePendingOutIn),
     (NonePendingIn, No, NonePendingIn),
@@ -121,7 +121,7 @@ const SUBSCRIBE_IN: Table = [
 ];
 
 /// §A.3.2
-const UNSUBSCRIBE_IN: Table = [
+const UNSUBSCRIBE_IN: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, None),
@@ -134,7 +134,7 @@ const UNSUBSCRIBE_IN: Table = [
 ];
 
 /// §A.3.3
-const SUBSCRIBED_IN: Table = [
+const SUBSCRIBED_IN: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, To),
     (NonePendingIn, No, NonePendingIn),
@@ -147,7 +147,7 @@ const SUBSCRIBED_IN: Table = [
 ];
 
 /// §A.3.4
-const UNSUBSCRIBED_IN: Table = [
+const UNSUBSCRIBED_IN: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, None),
     (NonePendingIn, No, NonePendingIn),
@@ -161,7 +161,7 @@ const UNSUBSCRIBED_IN: Table = [
 
 impl State {
     /// The subscription state of a roster item.
-    pub(crate) fn of(item: &RosterItem) -> Self {
+    pub(crate) fn from_item(item: &RosterItem) -> Self {
         match (item.subscription, item.pending_out, item.pending_in.is_some()) {
             (Subscription::None, false, false) => None,
             (Subscription::None, true, false) => NonePendingOut,
@@ -228,7 +228,7 @@ impl State {
 }
 
 /// Looks up a transition. Relies on each table's rows being in the order of the `State` variants.
-fn look_up(state: State, table: &Table) -> (Forward, State) {
+fn look_up(state: State, table: &TransitionTable) -> (Forward, State) {
     let (_, forward, next) = table[state as usize];
     (forward, next)
 }

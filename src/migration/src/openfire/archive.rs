@@ -115,10 +115,10 @@ fn import_room_message(
 ) -> RowResult {
     let jid = &room.stored.jid;
     // Remove `<addresses/>`: it contains the sender's real JID, which the room may have to hide.
-    const ADDRESSES: &str = "http://jabber.org/protocol/address";
-    if message.content.windows(ADDRESSES.len()).any(|window| window == ADDRESSES.as_bytes()) {
+    const ADDRESSES_NAMESPACE: &str = "http://jabber.org/protocol/address";
+    if message.content.windows(ADDRESSES_NAMESPACE.len()).any(|window| window == ADDRESSES_NAMESPACE.as_bytes()) {
         let mut element = message.to_element().map_err(|error| error.to_string())?;
-        element.take_child(ADDRESSES, "addresses");
+        element.take_child(ADDRESSES_NAMESPACE, "addresses");
         message = xml::to_client_stanza(&element)?;
     }
     let from = message

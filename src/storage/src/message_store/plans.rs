@@ -5,9 +5,9 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnect
 
 use super::offline;
 use super::page::{PlannedIndex, planned_statements};
-use crate::account_reads::{KEYS, LAST_ITEM, ROSTER, VALUE};
+use crate::account_reads::{SELECT_DATA_KEYS, SELECT_LAST_ITEM, SELECT_ROSTER, SELECT_DATA_VALUE};
 use crate::database::BulkStatement;
-use crate::verifiers::VERIFIER;
+use crate::verifiers::SELECT_VERIFIER;
 use crate::{PostgresOptions, SqlStore};
 
 /// Asserts that a plan uses the expected index, under its SQLite or PostgreSQL name, and has no forbidden step.
@@ -32,7 +32,7 @@ fn statements_with_indexes() -> impl Iterator<Item = (PlannedIndex, &'static str
 }
 
 fn batched_reads() -> [&'static BulkStatement; 5] {
-    [&ROSTER, &KEYS, &VALUE, &LAST_ITEM, &VERIFIER]
+    [&SELECT_ROSTER, &SELECT_DATA_KEYS, &SELECT_DATA_VALUE, &SELECT_LAST_ITEM, &SELECT_VERIFIER]
 }
 
 #[tokio::test]

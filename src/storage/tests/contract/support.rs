@@ -26,8 +26,8 @@ impl TestDatabase {
 
     pub async fn postgres() -> Self {
         let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
-        static NUMBER: AtomicU32 = AtomicU32::new(0);
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
+        static NEXT_DATABASE_NUMBER: AtomicU32 = AtomicU32::new(0);
+        let number = NEXT_DATABASE_NUMBER.fetch_add(1, Ordering::Relaxed);
         let schema = format!("test_{}_{number}", std::process::id());
         execute_on_postgres(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
         TestDatabase::Postgres { server, schema }

@@ -33,13 +33,13 @@ use super::{JidError, PART_BYTES_MAX, Part};
 /// # Errors
 /// Empty, too long, or a forbidden character.
 pub fn prepare_local(text: &str) -> Result<Cow<'_, str>, JidError> {
-    if let Some(prepared) = prepare_ascii(text, LOCAL) {
+    if let Some(prepared) = prepare_ascii(text, LOCALPART_BIT) {
         return check_length(prepared, Part::Local);
     }
     apply_until_stable(text, Part::Local, |text| {
         let prepared = UsernameCaseMapped::enforce(text).ok()?;
         // Check after enforcement, because the width mapping turns U+FF20 into a plain `@`.
-        prepared.bytes().all(|byte| !byte.is_ascii() || is_in_class(byte, LOCAL)).then(|| prepared.into_owned())
+        prepared.bytes().all(|byte| !byte.is_ascii() || is_in_class(byte, LOCALPART_BIT)).then(|| prepared.into_owned())
     })
 }
 
@@ -52,7 +52,7 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
         let address: Ipv6Addr = address.parse().map_err(|_| JidError::Forbidden(Part::Domain))?;
         return Ok(format!("[{address}]").into());
     }
-    match prepare_ascii(text.strip_suffix('.').unwrap_or(text), DOMAIN) {
+    match prepare_ascii(text.strip_suffix('.').unwrap_or(text), DOMAINPART_BIT) {
         Some(name) if name.is_empty() || are_plain_labels(&name) => check_length(name, Part::Domain),
         _ => apply_until_stable(text, Part::Domain, to_unicode_labels),
     }
@@ -63,7 +63,7 @@ pub fn prepare_domain(text: &str) -> Result<Cow<'_, str>, JidError> {
 /// # Errors
 /// The text is empty, too long, or contains a forbidden character.
 pub fn prepare_resource(text: &str) -> Result<Cow<'_, str>, JidError> {
-    match prepare_ascii(text, RESOURCE) {
+    match prepare_ascii(text, RESOURCEPART_BIT) {
         Some(prepared) => check_length(prepared, Part::Resource),
         None => apply_until_stable(text, Part::Resource, enforce_opaque_string_keeping_emoji),
     }
@@ -169,27 +169,27 @@ const CONTEXTUAL_MAX: usize = 64;
 /// The longest label, in bytes (RFC 1035 §2.3.4).
 const LABEL_BYTES_MAX: usize = 63;
 
-const LOCAL: u8 = 1;
-const DOMAIN: u8 = 2;
-const RESOURCE: u8 = 4;
+const LOCALPART_BIT: u8 = 1;
+const DOMAINPART_BIT: u8 = 2;
+const RESOURCEPART_BIT: u8 = 4;
 
 /// For each ASCII byte, the parts of a prepared JID in which it is allowed.
-static CLASSES: [u8; 128] = classes();
+static ALLOWED_PARTS_BY_BYTE: [u8; 128] = classes();
 
 fn is_in_class(byte: u8, class: u8) -> bool {
-    CLASSES.get(usize::from(byte)).is_some_and(|classes| classes & class != 0)
+    ALLOWED_PARTS_BY_BYTE.get(usize::from(byte)).is_some_and(|classes| classes & class != 0)
 }
 
 const fn classes() -> [u8; 128] {
     let mut classes = [0; 128];
     let mut byte = b' ';
     while byte < 0x7F {
-        classes[byte as usize] |= RESOURCE;
+        classes[byte as usize] |= RESOURCEPART_BIT;
         if !matches!(byte, b' ' | b'"' | b'&' | b'\'' | b'/' | b':' | b'<' | b'>' | b'@' | b'A'..=b'Z') {
-            classes[byte as usize] |= LOCAL;
+            classes[byte as usize] |= LOCALPART_BIT;
         }
         if matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.') {
-            classes[byte as usize] |= DOMAIN;
+            classes[byte as usize] |= DOMAINPART_BIT;
         }
         byte += 1;
     }

@@ -108,7 +108,7 @@ impl Summary {
         scope: &Scope,
         stream: &Stream,
     ) -> Result<Item, ScanError> {
-        let fields = Fields::read(root, bytes)?;
+        let fields = StanzaAttributes::read(root, bytes)?;
         let to = fields.to.as_deref().map(Jid::parse);
         let from = fields.from.as_deref().map(Jid::parse);
         let kind = StanzaType::from_names(self.kind.name(), fields.kind.as_deref());
@@ -151,7 +151,7 @@ impl Summary {
 
 /// The attributes that become fields of the envelope.
 #[derive(Default)]
-struct Fields<'a> {
+struct StanzaAttributes<'a> {
     to: Option<Cow<'a, str>>,
     from: Option<Cow<'a, str>>,
     id: Option<Cow<'a, str>>,
@@ -159,7 +159,7 @@ struct Fields<'a> {
     lang: Option<Cow<'a, str>>,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> StanzaAttributes<'a> {
     fn read(tag: &Tag, bytes: &'a [u8]) -> Result<Self, ScanError> {
         let mut fields = Self::default();
         for attribute in &tag.attributes {
@@ -233,7 +233,7 @@ fn extension_child_flags(namespace: &str, name: &[u8]) -> Flags {
 
 /// Whether a child in this namespace sets [`Flags::CONTENT`].
 fn is_message_content(namespace: &str) -> bool {
-    const CONTENT: [&str; 10] = [
+    const CONTENT_NAMESPACES: [&str; 10] = [
         "urn:xmpp:fasten:0",
         ns::CORRECTION,
         ns::DIRECT_INVITATION,
@@ -245,5 +245,5 @@ fn is_message_content(namespace: &str) -> bool {
         ns::REACTIONS,
         ns::RETRACTION,
     ];
-    CONTENT.contains(&namespace)
+    CONTENT_NAMESPACES.contains(&namespace)
 }

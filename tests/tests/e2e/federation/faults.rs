@@ -7,11 +7,11 @@ use vesta_tests::deployment::{Cluster, Options, free_address};
 use vesta_tests::{http, run, until};
 
 use super::user::{User, exercise_features};
-use super::{Site, TestCa, peer_status};
+use super::{FederatedDomain, TestCa, peer_status};
 
 const OUTAGE: Duration = Duration::from_secs(60);
 
-async fn cluster(site: &Site, other: &Site, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
+async fn cluster(site: &FederatedDomain, other: &FederatedDomain, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
     let mut options = Options {
         shares_cluster_permit,
         ..site.options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
@@ -27,7 +27,7 @@ async fn cluster(site: &Site, other: &Site, ca: &TestCa, shares_cluster_permit: 
 fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     run(async {
         let ca = TestCa::new("CA");
-        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &ca));
+        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
         let (mut verona, mut mantua) =
             (cluster(&verona, &mantua, &ca, false).await, cluster(&mantua, &verona, &ca, true).await);
         exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1))

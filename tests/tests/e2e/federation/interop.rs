@@ -14,7 +14,7 @@ use vesta_tests::{sandbox, until};
 
 use super::components::{COMPONENT, options};
 use super::user::{User, exercise_features};
-use super::{Site, TestCa, peer_status};
+use super::{FederatedDomain, TestCa, peer_status};
 use crate::fixtures::address;
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
@@ -139,7 +139,7 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
             (TestCa::new("CA"), TestCa::new("Unknown CA"), tempfile::tempdir().expect("a directory"));
         let issuer = if is_dialback { &unknown } else { &trusted };
         // ejabberd 23.01 requires the clientAuth usage of its peers.
-        let site = Site {
+        let site = FederatedDomain {
             certificate: issuer.issue("verona.example", &[ClientAuth]),
             domain: "verona.example",
             address: free_address(None),

@@ -57,13 +57,13 @@ impl TestCa {
 }
 
 /// A domain with its certificate and the address of its federation listener.
-struct Site {
+struct FederatedDomain {
     domain: &'static str,
     certificate: Certificate,
     address: SocketAddr,
 }
 
-impl Site {
+impl FederatedDomain {
     fn new(domain: &'static str, ca: &TestCa) -> Self {
         Self { domain, certificate: ca.issue(domain, &[]), address: free_address(None) }
     }

@@ -7,14 +7,14 @@ use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
 use super::user::{User, exercise_features, xml};
-use super::{Site, TestCa, peer_status};
+use super::{FederatedDomain, TestCa, peer_status};
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
 
 /// Starts the servers `verona.test` and `mantua.test`. `settings` is extra federation TOML for the first.
 async fn start_pair(ca: &TestCa, settings: &str) -> [Single; 2] {
-    let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, ca));
+    let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, ca));
     [verona.start(ca, &(mantua.route_setting() + settings)).await, mantua.start(ca, &verona.route_setting()).await]
 }
 
@@ -71,7 +71,7 @@ fn users_chat_across_servers_with_certificates() {
 fn dialback_works_only_where_it_is_allowed() {
     run(async {
         let (trusted, unknown) = (TestCa::new("CA"), TestCa::new("Unknown CA"));
-        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| Site::new(domain, &unknown));
+        let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &unknown));
         let (verona, mantua) = (
             verona.start(&trusted, &mantua.route_setting()).await,
             mantua.start(&trusted, &(verona.route_setting() + "dialback = true")).await,
@@ -192,7 +192,7 @@ fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     run(async {
         let (ca, direct) = (TestCa::new("CA"), free_address(None));
-        let (verona, mantua) = (Site::new("verona.test", &ca), Site::new("mantua.test", &ca));
+        let (verona, mantua) = (FederatedDomain::new("verona.test", &ca), FederatedDomain::new("mantua.test", &ca));
         let single =
             verona.start(&ca, &format!("{}direct_tls = ['{direct}']\ndialback = true", mantua.route_setting())).await;
         let header = format!(

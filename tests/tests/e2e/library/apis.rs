@@ -169,9 +169,9 @@ async fn check_messages(romeo: &User, juliet: &User) -> CheckResult {
 }
 
 #[derive(Debug, PartialEq)]
-struct Number(u32);
+struct NumberPayload(u32);
 
-impl Payload for Number {
+impl Payload for NumberPayload {
     const NAMESPACE: &str = "urn:example:numbers";
     const NAME: &str = "number";
 
@@ -185,15 +185,15 @@ impl Payload for Number {
 }
 
 async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
-    let (mut numbers, mut message) = (juliet.messages_with::<Number>(), stanza::chat(juliet.jid.clone(), "seven"));
-    message.append(&Number(7).to_element());
+    let (mut numbers, mut message) = (juliet.messages_with::<NumberPayload>(), stanza::chat(juliet.jid.clone(), "seven"));
+    message.append(&NumberPayload(7).to_element());
     romeo.send(message).await?;
-    assert_eq!(next(&mut numbers).await, (romeo.jid.clone(), Number(7)));
-    let double = juliet.handle(|_, Number(number)| async move { Ok(Some(Number(2 * number))) });
+    assert_eq!(next(&mut numbers).await, (romeo.jid.clone(), NumberPayload(7)));
+    let double = juliet.handle(|_, NumberPayload(number)| async move { Ok(Some(NumberPayload(2 * number))) });
     let ask = async {
-        assert_eq!(romeo.call(IqType::Get, juliet.jid.clone(), &Number(21)).await?, Some(Number(42)));
+        assert_eq!(romeo.call(IqType::Get, juliet.jid.clone(), &NumberPayload(21)).await?, Some(NumberPayload(42)));
         assert!(is_refused(
-            romeo.get(Some(juliet.jid.clone()), &Element::new(Number::NAMESPACE, Number::NAME)).await,
+            romeo.get(Some(juliet.jid.clone()), &Element::new(NumberPayload::NAMESPACE, NumberPayload::NAME)).await,
             Condition::BadRequest
         ));
         Ok(())

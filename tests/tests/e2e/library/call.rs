@@ -13,7 +13,7 @@ use vesta_tests::{run, within};
 use super::programs::start_example;
 use super::server::Server;
 
-const PAGE: &str = r#"<script type="module">
+const CALL_PAGE_HTML: &str = r#"<script type="module">
 const tell = async (body) => (await fetch("/signal", { method: "POST", body })).text();
 try {
   const connection = new RTCPeerConnection();
@@ -47,7 +47,7 @@ fn call_example_echoes_audio_back_to_chromium() {
             answer.await.unwrap_or_default()
         };
         tasks.spawn(
-            axum::serve(listener, Router::new().route("/", get(Html(PAGE))).route("/signal", post(signal)))
+            axum::serve(listener, Router::new().route("/", get(Html(CALL_PAGE_HTML))).route("/signal", post(signal)))
                 .into_future(),
         );
         let directory = server.single().directory();

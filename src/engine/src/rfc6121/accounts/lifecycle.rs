@@ -214,7 +214,7 @@ mod tests {
     use crate::testing::World;
 
     const JULIET: &str = "juliet@example.com";
-    const BALCONY: &str = "juliet@example.com/balcony";
+    const JULIET_FULL_JID: &str = "juliet@example.com/balcony";
 
     fn create(password: &str) -> AdminCommand {
         AdminCommand::Create { password: Secret::from(password) }
@@ -239,7 +239,7 @@ mod tests {
     #[test]
     fn a_new_password_ends_all_sessions() {
         let world = World::new(Vec::new());
-        let juliet = world.online(BALCONY);
+        let juliet = world.online(JULIET_FULL_JID);
         assert_eq!(world.administer(JULIET, set_password("new")), Ok(()));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
         let unknown = world.administer("nobody@example.com", set_password("new"));
@@ -251,7 +251,7 @@ mod tests {
     fn removing_an_account_closes_its_sessions_and_cancels_its_subscriptions() {
         let world = World::new(Vec::new());
         world.befriend(JULIET, "romeo@example.net");
-        let juliet = world.online(BALCONY);
+        let juliet = world.online(JULIET_FULL_JID);
         let romeo = world.online("romeo@example.net/orchard");
         assert_eq!(world.administer(JULIET, AdminCommand::Remove), Ok(()));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
@@ -276,7 +276,7 @@ mod tests {
     fn finishing_an_interrupted_removal_ends_the_old_sessions() {
         for command in [AdminCommand::FinishRemoval, create("new owner")] {
             let world = World::new(Vec::new());
-            let juliet = world.online(BALCONY);
+            let juliet = world.online(JULIET_FULL_JID);
             world.interrupt_removal(JULIET);
             assert_eq!(world.administer(JULIET, command), Ok(()));
             assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn admin_can_close_one_session_or_all_sessions() {
         let world = World::new(Vec::new());
-        let balcony = world.online(BALCONY);
+        let balcony = world.online(JULIET_FULL_JID);
         let chamber = world.online("juliet@example.com/chamber");
         let close = |resource: Option<&str>| AdminCommand::CloseSessions { resource: resource.map(str::to_owned) };
         assert_eq!(world.administer(JULIET, close(Some("attic"))), Err(AdminError::NotFound("session")));

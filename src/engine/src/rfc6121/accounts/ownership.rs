@@ -34,7 +34,7 @@ pub(super) struct OwnershipContext<'a> {
 }
 
 impl<'a> OwnershipContext<'a> {
-    pub(super) fn of(context: &Context<'a>) -> Self {
+    pub(super) fn from_context(context: &Context<'a>) -> Self {
         Self {
             policy: context.login_policy(),
             is_privileged: context.is_privileged(),

@@ -31,7 +31,7 @@ async fn claim_account(
     access: Access,
     provider: &str,
 ) -> Result<Result<Access, Refusal>, AccountError> {
-    match ownership::decide_claim(provider, &access, OwnershipContext::of(context)) {
+    match ownership::decide_claim(provider, &access, OwnershipContext::from_context(context)) {
         ClaimDecision::Refuse(reason) => return Ok(Err(Refusal::ForeignAccount(reason))),
         ClaimDecision::Open => return Ok(Ok(access)),
         ClaimDecision::Share => ownership::mark_internal(context).await?,

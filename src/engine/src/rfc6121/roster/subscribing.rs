@@ -30,7 +30,7 @@ use vesta_xmpp::envelope::Name;
 const REQUEST_BYTES_MAX: usize = 4096;
 
 impl Request {
-    fn of(kind: StanzaType) -> Option<Self> {
+    fn from_stanza_type(kind: StanzaType) -> Option<Self> {
         Some(match kind {
             StanzaType::Presence(PresenceType::Subscribe) => Request::Subscribe,
             StanzaType::Presence(PresenceType::Unsubscribe) => Request::Unsubscribe,
@@ -52,7 +52,7 @@ impl Request {
 
 /// Handles a subscription stanza from the user's client to a contact (§3.1.2, §3.1.5, §3.2.2, §3.3.2, §3.4.2).
 pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
-    let Some(request) = Request::of(stanza.kind) else { return Ok(()) };
+    let Some(request) = Request::from_stanza_type(stanza.kind) else { return Ok(()) };
     let contact = to.to_bare();
     match destination(context, Some(&contact)) {
         Destination::Elsewhere => {}
@@ -60,7 +60,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
         Destination::OwnAccount | Destination::Server => return Ok(()),
     }
     let before = context.account.roster(context.ports).await?.item(&contact);
-    let (forward, next) = State::of(&before).outbound(request);
+    let (forward, next) = State::from_item(&before).outbound(request);
     let after = item_after_outbound(&before, request, forward, next);
     if after.listed {
         check_roster_capacity(context, &before).await?;
@@ -72,7 +72,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envel
         context.ports.relay(Arc::new(with_bare_addresses(stanza, context.account.jid.clone(), contact.clone())));
     }
     push.send(context);
-    send_presence_for_transition(context, &contact, State::of(&before), next);
+    send_presence_for_transition(context, &contact, State::from_item(&before), next);
     if forward == Forward::No && may_have_forwarded {
         resend_presence_for_state(context, &contact, next);
     }
@@ -101,7 +101,7 @@ fn item_after_outbound(before: &RosterItem, request: Request, forward: Forward, 
 
 /// Handles a subscription stanza from a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
 pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
-    let (Some(request), Some(contact)) = (Request::of(stanza.kind), stanza.from_bare()) else { return };
+    let (Some(request), Some(contact)) = (Request::from_stanza_type(stanza.kind), stanza.from_bare()) else { return };
     if contact == context.account.jid {
         return;
     }
@@ -129,7 +129,7 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     let is_at_request_limit = roster.count_by_listed(false) >= limit
         || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
     let mut item = roster.item(&contact);
-    let before = State::of(&item);
+    let before = State::from_item(&item);
     let (forward, pending) = before.inbound(Request::Subscribe);
     if before.is_contact_subscribed() && is_retransmitted(stanza) {
         resend_subscription_stanza(context, Request::Subscribed, &contact);
@@ -173,7 +173,7 @@ async fn handle_state_change(
     stanza: &Envelope,
 ) -> Result<(), StoreError> {
     let mut item = context.account.roster(context.ports).await?.item(&contact);
-    let before = State::of(&item);
+    let before = State::from_item(&item);
     let (forward, next) = before.inbound(request);
     let may_have_forwarded =
         is_retransmitted(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
@@ -195,7 +195,7 @@ async fn handle_state_change(
 
 /// Cancels the subscriptions and pending requests between the account and a removed contact (§2.5.2).
 pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
-    let state = State::of(item);
+    let state = State::from_item(item);
     let Some(contact) = item.contact.as_bare() else { return };
     if is_subscribed_to_contact(item) || state.pending_out() {
         send_subscription_stanza(context, Request::Unsubscribe, &contact);

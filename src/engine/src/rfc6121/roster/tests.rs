@@ -8,7 +8,7 @@ use crate::testing::{Actor, World};
 
 const ROMEO: &str = "romeo@example.net";
 const JULIET: &str = "juliet@example.com";
-const GET: &str = "<iq type='get' id='get'><query xmlns='jabber:iq:roster'/></iq>";
+const ROSTER_GET: &str = "<iq type='get' id='get'><query xmlns='jabber:iq:roster'/></iq>";
 
 fn result(id: &str) -> String {
     format!("<iq type='result' id='{id}'/>")
@@ -52,7 +52,7 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     let orchard = world.online("romeo@example.net/orchard");
     let field = world.connect("romeo@example.net/field");
     let not_interested = world.connect("romeo@example.net/cell");
-    field.sends(GET);
+    field.sends(ROSTER_GET);
     field.receives(&roster(""));
 
     orchard.sends(&set("<item jid='juliet@example.com' name='Juliet'><group>Friends</group></item>"));
@@ -68,7 +68,7 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     field.receives(&push(item));
     field.receives(&result("set"));
     field.sends("<iq type='result' id='some push'/>");
-    not_interested.sends(GET);
+    not_interested.sends(ROSTER_GET);
     not_interested.receives(&roster(item));
     world.nobody_receives_anything();
 }
@@ -184,7 +184,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     for _ in 0..2 {
         world.forget_caches();
         let juliet = world.connect("juliet@example.com/balcony");
-        juliet.sends(GET);
+        juliet.sends(ROSTER_GET);
         juliet.receives(&roster(""));
         juliet.sends("<presence/>");
         juliet.receives("<presence from='juliet@example.com/balcony'/>");

@@ -66,7 +66,7 @@ pub(super) enum RecipientState {
 }
 
 impl RecipientState {
-    pub(super) fn of(targets: &Sessions) -> Self {
+    pub(super) fn from_sessions(targets: &Sessions) -> Self {
         let all = |predicate: fn(&Session) -> bool| targets.iter().all(|session| predicate(session));
         match targets.is_empty() {
             true => RecipientState::NoSession,
@@ -78,7 +78,7 @@ impl RecipientState {
 }
 
 pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> RecipientState {
-    RecipientState::of(&select_recipients(context, stanza).1)
+    RecipientState::from_sessions(&select_recipients(context, stanza).1)
 }
 
 /// Selects the sessions that get an already accepted message. The message is not bounced if its resource has disconnected since. Sessions

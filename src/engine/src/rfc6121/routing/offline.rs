@@ -479,7 +479,7 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
     if stanza.flags.has(Flags::COPY) && action != DeliveryAction::ToResource {
         return; // The copy was meant for a session that has ended.
     }
-    let recipient_state = RecipientState::of(&targets);
+    let recipient_state = RecipientState::from_sessions(&targets);
     let must_wait = would_be_out_of_order(context, &stanza, recipient_state).await.unwrap_or(true);
     match action {
         DeliveryAction::ToResource | DeliveryAction::ToAllAccepting if !must_wait => {

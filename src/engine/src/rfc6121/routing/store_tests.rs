@@ -58,9 +58,9 @@ impl Hook<UndeliverableMessage> for StorageModule {
     }
 }
 
-const ORCHARD: &str = "romeo@example.net/orchard";
-const FIELD: &str = "romeo@example.net/field";
-const BALCONY: &str = "juliet@example.com/balcony";
+const ROMEO_FULL_JID: &str = "romeo@example.net/orchard";
+const ROMEO_SECOND_JID: &str = "romeo@example.net/field";
+const JULIET_FULL_JID: &str = "juliet@example.com/balcony";
 const JULIET: &str = "juliet@example.com";
 const COMPOSING: &str = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
 
@@ -98,27 +98,27 @@ fn archived_and_offline_flags(world: &World, account: &str) -> Vec<(bool, bool)>
 fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
-    let (orchard, field) = (world.online(ORCHARD), world.online(FIELD));
-    let juliet = world.online(BALCONY);
+    let (orchard, field) = (world.online(ROMEO_FULL_JID), world.online(ROMEO_SECOND_JID));
+    let juliet = world.online(JULIET_FULL_JID);
     world.forget_received();
     world.hold_store();
     send_chat(&orchard, JULIET, "<body>Hi</body>");
     juliet.receives_nothing();
 
     send_chat(&field, JULIET, COMPOSING);
-    expect_chat(&juliet, FIELD, COMPOSING);
+    expect_chat(&juliet, ROMEO_SECOND_JID, COMPOSING);
     juliet.sends("<presence><show>away</show></presence>");
     for actor in [&juliet, &orchard, &field] {
-        actor.receives(&format!("<presence from='{BALCONY}'><show>away</show></presence>"));
+        actor.receives(&format!("<presence from='{JULIET_FULL_JID}'><show>away</show></presence>"));
     }
     juliet.sends("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>");
     assert!(juliet.takes().is_some_and(|answer| answer.id.as_deref() == Some("r")));
-    field.sends(&format!("<iq type='get' id='v' to='{BALCONY}'><query xmlns='jabber:iq:version'/></iq>"));
-    juliet.receives(&format!("<iq type='get' id='v' from='{FIELD}'><query xmlns='jabber:iq:version'/></iq>"));
+    field.sends(&format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
+    juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_SECOND_JID}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
 
     world.release_store();
-    expect_archived_chat(&juliet, ORCHARD, "<body>Hi</body>");
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Hi</body>");
     world.nobody_receives_anything();
 }
 
@@ -127,47 +127,47 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
 fn stanzas_from_one_full_jid_are_not_reordered() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
-    let romeo = world.online(ORCHARD);
-    let juliet = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let juliet = world.online(JULIET_FULL_JID);
     world.forget_received();
     world.hold_store();
     send_chat(&romeo, JULIET, "<body>1</body>");
-    send_chat(&romeo, BALCONY, COMPOSING);
-    romeo.sends(&format!("<iq type='get' id='v' to='{BALCONY}'><query xmlns='jabber:iq:version'/></iq>"));
-    romeo.sends(&format!("<presence to='{BALCONY}'><show>dnd</show></presence>"));
+    send_chat(&romeo, JULIET_FULL_JID, COMPOSING);
+    romeo.sends(&format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
+    romeo.sends(&format!("<presence to='{JULIET_FULL_JID}'><show>dnd</show></presence>"));
     send_chat(&romeo, JULIET, "<body>2</body>");
     send_chat(&romeo, JULIET, COMPOSING);
     juliet.receives_nothing();
     world.release_store();
-    expect_archived_chat(&juliet, ORCHARD, "<body>1</body>");
-    expect_chat(&juliet, ORCHARD, COMPOSING);
-    juliet.receives(&format!("<iq type='get' id='v' from='{ORCHARD}'><query xmlns='jabber:iq:version'/></iq>"));
-    juliet.receives(&format!("<presence from='{ORCHARD}'><show>dnd</show></presence>"));
-    expect_archived_chat(&juliet, ORCHARD, "<body>2</body>");
-    expect_chat(&juliet, ORCHARD, COMPOSING);
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>1</body>");
+    expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
+    juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
+    juliet.receives(&format!("<presence from='{ROMEO_FULL_JID}'><show>dnd</show></presence>"));
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>2</body>");
+    expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
     world.nobody_receives_anything();
     // The queue behind the pending writes is now empty.
     world.hold_store();
     send_chat(&romeo, JULIET, COMPOSING);
-    expect_chat(&juliet, ORCHARD, COMPOSING);
+    expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
 }
 
 #[test]
 fn recipient_resources_are_chosen_once_message_is_durable() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let balcony = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let balcony = world.online(JULIET_FULL_JID);
     world.hold_store();
-    send_chat(&romeo, BALCONY, "<body>archived</body>");
-    send_chat(&romeo, BALCONY, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
-    romeo.sends(&format!("<message to='{BALCONY}'><body>accepted</body></message>"));
+    send_chat(&romeo, JULIET_FULL_JID, "<body>archived</body>");
+    send_chat(&romeo, JULIET_FULL_JID, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    romeo.sends(&format!("<message to='{JULIET_FULL_JID}'><body>accepted</body></message>"));
     balcony.disconnects();
     let chamber = world.online("juliet@example.com/chamber");
     world.release_store();
-    expect_archived_chat(&chamber, ORCHARD, "<body>archived</body>");
-    expect_chat(&chamber, ORCHARD, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
+    expect_archived_chat(&chamber, ROMEO_FULL_JID, "<body>archived</body>");
+    expect_chat(&chamber, ROMEO_FULL_JID, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     chamber.receives(&format!(
-        "<message from='{ORCHARD}' to='{BALCONY}'><body>accepted</body>\
+        "<message from='{ROMEO_FULL_JID}' to='{JULIET_FULL_JID}'><body>accepted</body>\
          <stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='*'/></message>"
     ));
     world.nobody_receives_anything();
@@ -177,8 +177,8 @@ fn recipient_resources_are_chosen_once_message_is_durable() {
 #[test]
 fn message_is_stored_offline_if_recipient_leaves_during_write() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let juliet = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let juliet = world.online(JULIET_FULL_JID);
     world.hold_store();
     send_chat(&romeo, JULIET, "<body>archived</body>");
     send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
@@ -203,15 +203,15 @@ fn bodies(actor: &Actor<'_>) -> Vec<String> {
 #[test]
 fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let lost = world.online(BALCONY);
-    send_chat(&romeo, BALCONY, "<body>comes back</body>");
+    let romeo = world.online(ROMEO_FULL_JID);
+    let lost = world.online(JULIET_FULL_JID);
+    send_chat(&romeo, JULIET_FULL_JID, "<body>comes back</body>");
     world.hold_store();
-    send_chat(&romeo, BALCONY, "<body>under way</body>");
+    send_chat(&romeo, JULIET_FULL_JID, "<body>under way</body>");
     lost.loses_connection();
-    let connected = world.connect(BALCONY);
+    let connected = world.connect(JULIET_FULL_JID);
     world.release_store();
-    send_chat(&romeo, BALCONY, "<body>is behind</body>");
+    send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
     assert_eq!(bodies(&connected), ["comes back", "under way", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 3]);
 }
@@ -220,12 +220,12 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
 #[test]
 fn headline_reaches_connected_resource_despite_pending_offline_messages() {
     let world = world();
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.account(JULIET);
-    send_chat(&romeo, BALCONY, "<body>waits</body>");
-    let juliet = world.connect(BALCONY);
-    romeo.sends(&format!("<message type='headline' to='{BALCONY}'><subject>News</subject></message>"));
-    juliet.receives(&format!("<message type='headline' from='{ORCHARD}'><subject>News</subject></message>"));
+    send_chat(&romeo, JULIET_FULL_JID, "<body>waits</body>");
+    let juliet = world.connect(JULIET_FULL_JID);
+    romeo.sends(&format!("<message type='headline' to='{JULIET_FULL_JID}'><subject>News</subject></message>"));
+    juliet.receives(&format!("<message type='headline' from='{ROMEO_FULL_JID}'><subject>News</subject></message>"));
     world.nobody_receives_anything();
 }
 
@@ -233,13 +233,13 @@ fn headline_reaches_connected_resource_despite_pending_offline_messages() {
 #[test]
 fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let lost = world.online(BALCONY);
-    send_chat(&romeo, BALCONY, "<body>comes back</body>");
+    let romeo = world.online(ROMEO_FULL_JID);
+    let lost = world.online(JULIET_FULL_JID);
+    send_chat(&romeo, JULIET_FULL_JID, "<body>comes back</body>");
     world.hold_store();
     lost.loses_connection();
-    let connected = world.connect(BALCONY);
-    send_chat(&romeo, BALCONY, "<body>is behind</body>");
+    let connected = world.connect(JULIET_FULL_JID);
+    send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
     world.release_store();
     assert_eq!(bodies(&connected), ["comes back", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 2]);
@@ -248,20 +248,20 @@ fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
 #[test]
 fn offline_flush_includes_messages_that_are_not_yet_durable() {
     let world = world();
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.account(JULIET);
     world.hold_store();
     send_chat(&romeo, JULIET, "<body>archived</body>");
     send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
-    let juliet = world.connect(BALCONY);
+    let juliet = world.connect(JULIET_FULL_JID);
     juliet.sends("<presence/>");
-    juliet.receives(&format!("<presence from='{BALCONY}'/>"));
+    juliet.receives(&format!("<presence from='{JULIET_FULL_JID}'/>"));
     let delay = "<delay xmlns='urn:xmpp:delay' from='example.com' stamp='*'>Offline Storage</delay>";
     let id = format!("<stanza-id xmlns='urn:xmpp:sid:0' by='{JULIET}' id='*'/>");
-    expect_chat(&juliet, ORCHARD, &format!("<body>archived</body>{id}{delay}"));
+    expect_chat(&juliet, ROMEO_FULL_JID, &format!("<body>archived</body>{id}{delay}"));
     expect_chat(
         &juliet,
-        ORCHARD,
+        ROMEO_FULL_JID,
         &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{delay}"),
     );
     world.release_store();
@@ -273,8 +273,8 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
 #[test]
 fn failed_store_write_bounces_message_and_allows_retry() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let juliet = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let juliet = world.online(JULIET_FULL_JID);
     send_chat(&romeo, JULIET, "<body>0</body>");
     world.forget_received();
     let message = "<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/>";
@@ -290,7 +290,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     world.nobody_receives_anything();
     world.store().set_unavailable(false);
     send_chat(&romeo, JULIET, message);
-    expect_archived_chat(&juliet, ORCHARD, message);
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, message);
     world.nobody_receives_anything();
 }
 
@@ -298,7 +298,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
 #[test]
 fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
-    let juliet = world.online(BALCONY);
+    let juliet = world.online(JULIET_FULL_JID);
     world.store().set_unavailable(true);
     world.store().take_calls();
     assert!(juliet.resend_stored(&[StoredId(7)]).is_err());
@@ -309,16 +309,16 @@ fn store_is_queried_for_unacked_messages_even_while_unavailable() {
 /// them.
 #[test]
 fn send_error_is_not_queued_behind_pending_incoming_messages() {
-    const TYBALT: &str = "tybalt@montague.example/square";
+    const REMOTE_JID: &str = "tybalt@montague.example/square";
     let world = world();
     world.remote_domain("montague.example");
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.hold_store();
-    world.remote_sends(&format!("<message type='chat' from='{TYBALT}' to='{ORCHARD}'><body>1</body></message>"));
+    world.remote_sends(&format!("<message type='chat' from='{REMOTE_JID}' to='{ROMEO_FULL_JID}'><body>1</body></message>"));
     world.store().set_full(true);
-    send_chat(&romeo, TYBALT, "<body>2</body>");
-    world.remote_receives(&format!("<message type='chat' from='{ORCHARD}' to='{TYBALT}'><body>2</body></message>"));
-    expect_error(&romeo, TYBALT, "<body>2</body>", "resource-constraint");
+    send_chat(&romeo, REMOTE_JID, "<body>2</body>");
+    world.remote_receives(&format!("<message type='chat' from='{ROMEO_FULL_JID}' to='{REMOTE_JID}'><body>2</body></message>"));
+    expect_error(&romeo, REMOTE_JID, "<body>2</body>", "resource-constraint");
     world.nobody_receives_anything();
 }
 
@@ -327,11 +327,11 @@ fn send_error_is_not_queued_behind_pending_incoming_messages() {
 fn message_is_routed_while_senders_copy_is_being_stored() {
     let world = world();
     world.remote_domain("montague.example");
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.hold_store();
     send_chat(&romeo, "tybalt@montague.example", "<body>Hi</body>");
     world.remote_receives(&format!(
-        "<message type='chat' from='{ORCHARD}' to='tybalt@montague.example'><body>Hi</body></message>"
+        "<message type='chat' from='{ROMEO_FULL_JID}' to='tybalt@montague.example'><body>Hi</body></message>"
     ));
     world.store().set_unavailable(true);
     world.release_store();
@@ -343,21 +343,21 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
 #[test]
 fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let juliet = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let juliet = world.online(JULIET_FULL_JID);
     world.hold_store();
-    let message = |content: &str| format!("<message type='chat' to='{BALCONY}'>{content}</message>");
+    let message = |content: &str| format!("<message type='chat' to='{JULIET_FULL_JID}'>{content}</message>");
     for content in ["<body>Hi</body>", COMPOSING] {
         romeo.sends(&message(content));
         romeo.sends_again(&message(content));
     }
-    let iq = format!("<iq type='get' id='v' to='{BALCONY}'><query xmlns='jabber:iq:version'/></iq>");
+    let iq = format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>");
     romeo.sends(&iq);
     romeo.sends_again(&iq);
     world.release_store();
-    expect_archived_chat(&juliet, ORCHARD, "<body>Hi</body>");
-    expect_chat(&juliet, ORCHARD, COMPOSING);
-    juliet.receives(&format!("<iq type='get' id='v' from='{ORCHARD}'><query xmlns='jabber:iq:version'/></iq>"));
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Hi</body>");
+    expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
+    juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
     assert_eq!(archived_and_offline_flags(&world, JULIET).len(), 1);
     assert_eq!(archived_and_offline_flags(&world, "romeo@example.net").len(), 1);
@@ -367,13 +367,13 @@ fn retransmission_of_in_flight_stanza_is_deduplicated() {
 #[test]
 fn unstored_message_is_deduplicated_by_origin_id() {
     let world = world();
-    let romeo = world.online(ORCHARD);
-    let juliet = world.online(BALCONY);
+    let romeo = world.online(ROMEO_FULL_JID);
+    let juliet = world.online(JULIET_FULL_JID);
     let message = format!("{COMPOSING}<origin-id xmlns='urn:xmpp:sid:0' id='o'/>");
     send_chat(&romeo, JULIET, &message);
-    expect_chat(&juliet, ORCHARD, &message);
+    expect_chat(&juliet, ROMEO_FULL_JID, &message);
     world.store().take_calls();
-    send_chat(&world.online(FIELD), JULIET, &message);
+    send_chat(&world.online(ROMEO_SECOND_JID), JULIET, &message);
     juliet.receives_nothing();
 }
 
@@ -382,16 +382,16 @@ fn unstored_message_is_deduplicated_by_origin_id() {
 #[test]
 fn store_is_not_queried_again_after_offline_flush() {
     let world = world();
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.account(JULIET);
     send_chat(&romeo, JULIET, "<body>Hi</body>");
     world.forget_caches();
     romeo.sends_again(&format!("<message type='chat' to='{JULIET}'><body>Hi</body></message>"));
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true)]);
-    let juliet = world.online(BALCONY);
+    let juliet = world.online(JULIET_FULL_JID);
     world.store().take_calls();
     send_chat(&romeo, JULIET, COMPOSING);
-    expect_chat(&juliet, ORCHARD, COMPOSING);
+    expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
     assert!(!world.store().take_calls().contains(&"log_page"));
 }
 
@@ -399,13 +399,13 @@ fn store_is_not_queried_again_after_offline_flush() {
 #[test]
 fn in_flight_store_writes_are_limited() {
     let world = world();
-    let juliet = world.online(BALCONY);
+    let juliet = world.online(JULIET_FULL_JID);
     world.hold_store();
     let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender@example.net/{number}"))).collect();
     for number in 0..WRITES_MAX {
         send_chat(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
     }
-    send_chat(&world.online(ORCHARD), JULIET, "<body>Another account has its own share</body>");
+    send_chat(&world.online(ROMEO_FULL_JID), JULIET, "<body>Another account has its own share</body>");
     world.nobody_receives_anything();
     send_chat(&senders[0], JULIET, "<body>one too many</body>");
     expect_error(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
@@ -414,7 +414,7 @@ fn in_flight_store_writes_are_limited() {
     for number in 0..WRITES_MAX {
         expect_archived_chat(&juliet, &format!("sender@example.net/{}", number % senders.len()), "<body>Hi</body>");
     }
-    expect_archived_chat(&juliet, ORCHARD, "<body>Another account has its own share</body>");
+    expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Another account has its own share</body>");
     expect_chat(&juliet, "sender@example.net/0", COMPOSING);
     world.nobody_receives_anything();
 }
@@ -423,7 +423,7 @@ fn in_flight_store_writes_are_limited() {
 #[test]
 fn message_ids_increase_across_leader_changes() {
     let world = world();
-    let romeo = world.online(ORCHARD);
+    let romeo = world.online(ROMEO_FULL_JID);
     world.account(JULIET);
     world.advance(10_000);
     for number in 0..4 {
@@ -442,12 +442,12 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
     for hint in ["", "<no-store xmlns='urn:xmpp:hints'/>"] {
         let world = world();
         let (romeo, juliet, nurse) =
-            (world.online(ORCHARD), world.online(BALCONY), world.online("nurse@example.com/a"));
+            (world.online(ROMEO_FULL_JID), world.online(JULIET_FULL_JID), world.online("nurse@example.com/a"));
         let send = |to: &str, content: &str| send_chat(&romeo, to, &format!("{content}{hint}{id}"));
         send(JULIET, "<body>one</body>");
         send(JULIET, "<body>two</body>");
         send(JULIET, "<body>two</body><thread>t</thread>");
-        send(BALCONY, "<body>one</body>");
+        send(JULIET_FULL_JID, "<body>one</body>");
         send("nurse@example.com", "<body>one</body>");
         assert_eq!(bodies(&juliet), ["one", "two", "two", "one"]);
         assert_eq!(bodies(&nurse), ["one"]);

@@ -27,28 +27,28 @@ enum RecipientSetup {
 }
 use RecipientSetup::{DoesNotExist, HasNegativePriority, HasNoResources, HasOneResource, HasTwoResources};
 
-const BARE: &str = "juliet@example.com";
-const MATCH: &str = "juliet@example.com/balcony";
-const NO_MATCH: &str = "juliet@example.com/chamber";
+const BARE_JID: &str = "juliet@example.com";
+const MATCHING_JID: &str = "juliet@example.com/balcony";
+const UNMATCHED_JID: &str = "juliet@example.com/chamber";
 
 /// §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines are
 /// dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
 const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
     //                         normal   chat     groupchat  headline
-    (DoesNotExist,   BARE,     [Error,   Error,   Error,     Silence]),
-    (DoesNotExist,   NO_MATCH, [Error,   Error,   Error,     Silence]),
-    (HasNoResources, BARE,     [Error,   Error,   Error,     Silence]),
-    (HasNoResources, NO_MATCH, [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority,    BARE,     [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority,    MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasNegativePriority,    NO_MATCH, [Error,   Error,   Error,     Silence]),
-    (HasOneResource,         BARE,     [All,     All,     Error,     All]),
-    (HasOneResource,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasOneResource,         NO_MATCH, [Error,   All,     Error,     Silence]),
-    (HasTwoResources,         BARE,     [All,     All,     Error,     All]),
-    (HasTwoResources,         MATCH,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasTwoResources,         NO_MATCH, [Error,   All,     Error,     Silence]),
+    (DoesNotExist,   BARE_JID,     [Error,   Error,   Error,     Silence]),
+    (DoesNotExist,   UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasNoResources, BARE_JID,     [Error,   Error,   Error,     Silence]),
+    (HasNoResources, UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasNegativePriority,    BARE_JID,     [Error,   Error,   Error,     Silence]),
+    (HasNegativePriority,    MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasNegativePriority,    UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasOneResource,         BARE_JID,     [All,     All,     Error,     All]),
+    (HasOneResource,         MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasOneResource,         UNMATCHED_JID, [Error,   All,     Error,     Silence]),
+    (HasTwoResources,         BARE_JID,     [All,     All,     Error,     All]),
+    (HasTwoResources,         MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
+    (HasTwoResources,         UNMATCHED_JID, [Error,   All,     Error,     Silence]),
 ];
 
 #[test]
@@ -87,14 +87,14 @@ fn check_delivery(juliet: RecipientSetup, to: &str, kind: &str, outcome: Outcome
 
 fn connect(world: &World, juliet: RecipientSetup) -> (Option<Actor<'_>>, Vec<Actor<'_>>) {
     let available = |resource: &str, priority: i8| {
-        let actor = world.connect(&format!("{BARE}/{resource}"));
+        let actor = world.connect(&format!("{BARE_JID}/{resource}"));
         actor.sends(&format!("<presence><priority>{priority}</priority></presence>"));
         actor
     };
     match juliet {
         DoesNotExist => (None, Vec::new()),
         HasNoResources => {
-            world.account(BARE);
+            world.account(BARE_JID);
             (None, Vec::new())
         }
         HasNegativePriority => (Some(available("balcony", -1)), Vec::new()),
@@ -141,14 +141,14 @@ fn errors_are_delivered_or_dropped_but_never_answered() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     let juliet = world.online("juliet@example.com/balcony");
-    for to in [BARE, NO_MATCH, "nobody@example.com", "example.com", "romeo@nowhere.example"] {
+    for to in [BARE_JID, UNMATCHED_JID, "nobody@example.com", "example.com", "romeo@nowhere.example"] {
         romeo.sends(&format!("<message type='error' to='{to}'/>"));
         romeo.sends(&format!("<iq type='error' to='{to}' id='e'/>"));
         romeo.sends(&format!("<iq type='result' to='{to}' id='r'/>"));
         romeo.sends(&format!("<presence type='error' to='{to}'/>"));
     }
     juliet.receives("<presence type='error' from='romeo@example.net/orchard'/>");
-    romeo.sends(&format!("<message type='error' to='{MATCH}'/>"));
+    romeo.sends(&format!("<message type='error' to='{MATCHING_JID}'/>"));
     juliet.receives("<message type='error' from='romeo@example.net/orchard'/>");
     world.nobody_receives_anything();
 }
@@ -158,7 +158,7 @@ fn errors_are_delivered_or_dropped_but_never_answered() {
 fn an_iq_to_a_full_jid_reaches_the_resource_and_its_answer_comes_back() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.connect(MATCH); // An IQ reaches a resource that has sent no presence.
+    let juliet = world.connect(MATCHING_JID); // An IQ reaches a resource that has sent no presence.
     romeo.sends("<iq type='get' to='juliet@example.com/balcony' id='1'><query xmlns='jabber:iq:version'/></iq>");
     juliet.receives("<iq type='get' from='romeo@example.net/orchard' id='1'><query xmlns='jabber:iq:version'/></iq>");
     juliet.sends("<iq type='result' to='romeo@example.net/orchard' id='1'/>");
@@ -180,8 +180,8 @@ fn unavailable_iq(from: &str, id: &str) -> String {
 fn unhandled_iq_to_server_or_account_gets_an_error() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online(MATCH);
-    for to in ["example.net", "example.com", "example.net/resource", BARE, "romeo@example.net"] {
+    let juliet = world.online(MATCHING_JID);
+    for to in ["example.net", "example.com", "example.net/resource", BARE_JID, "romeo@example.net"] {
         romeo.sends(&format!("<iq type='get' to='{to}' id='1'><query xmlns='jabber:iq:version'/></iq>"));
         romeo.receives(&unavailable_iq(to, "1"));
     }
@@ -232,8 +232,8 @@ fn stanzas_travel_to_and_from_other_servers() {
 fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    let balcony = world.online(MATCH);
-    let chamber = world.online(NO_MATCH);
+    let balcony = world.online(MATCHING_JID);
+    let chamber = world.online(UNMATCHED_JID);
     world.forget_received();
     romeo.sends("<message to='juliet@example.com/balcony' type='chat' id='1'/>");
     romeo.sends("<message to='juliet@example.com/balcony' id='2'/>");
@@ -250,7 +250,7 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
         "<message type='error' from='juliet@example.com' id='3' to='romeo@example.net/orchard'><error type='cancel'>\
          <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
     );
-    romeo.receives(&unavailable_iq(NO_MATCH, "4"));
+    romeo.receives(&unavailable_iq(UNMATCHED_JID, "4"));
     world.nobody_receives_anything();
 }
 
@@ -259,12 +259,12 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
 fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    let (balcony, garden) = (world.online(MATCH), world.online("juliet@example.com/garden"));
+    let (balcony, garden) = (world.online(MATCHING_JID), world.online("juliet@example.com/garden"));
     world.forget_received();
-    romeo.sends(&format!("<message to='{NO_MATCH}' type='chat' id='1'/>"));
-    garden.receives(&format!("<message from='romeo@example.net/orchard' to='{NO_MATCH}' type='chat' id='1'/>"));
+    romeo.sends(&format!("<message to='{UNMATCHED_JID}' type='chat' id='1'/>"));
+    garden.receives(&format!("<message from='romeo@example.net/orchard' to='{UNMATCHED_JID}' type='chat' id='1'/>"));
     balcony.loses_connection();
-    garden.receives(&format!("<presence type='unavailable' from='{MATCH}'/>"));
+    garden.receives(&format!("<presence type='unavailable' from='{MATCHING_JID}'/>"));
     world.nobody_receives_anything();
 }
 
