@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::error::Error;
-use crate::runs::{Group, Run, Series, MedianAndRange, figure, group_runs, read_all};
+use crate::runs::{Group, MedianAndRange, Run, Series, figure, group_runs, read_all};
 
 /// Arguments of the `compare` command.
 #[derive(Debug, Args)]

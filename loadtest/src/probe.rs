@@ -149,7 +149,10 @@ impl ProbeReader {
 
 fn parse(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
-    Some(Probe { number: number(&numbers[..DIGITS_PER_NUMBER])?, sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..NUMBERS_LEN - 1])? })
+    Some(Probe {
+        number: number(&numbers[..DIGITS_PER_NUMBER])?,
+        sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..NUMBERS_LEN - 1])?,
+    })
 }
 
 #[cfg(test)]

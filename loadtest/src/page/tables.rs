@@ -1,7 +1,7 @@
 //! Builds the tables of a report page: the test environments, a CPU overview, and each scenario's figures.
 
 use super::html::{Cell, Table};
-use crate::runs::{Group, Series, MedianAndRange, figure};
+use crate::runs::{Group, MedianAndRange, Series, figure};
 
 /// The machines and software versions of the runs, by label.
 pub fn environments(groups: &[Group]) -> Table {
@@ -26,12 +26,14 @@ pub fn environments(groups: &[Group]) -> Table {
 pub fn overview(groups: &[Group]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &Group| {
-        let spread = |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::CPU);
+        let spread =
+            |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::CPU);
         let note = (!group.parameters.is_empty()).then(|| group.parameters.clone());
         let header = Cell { text: group.scenario.to_owned(), note };
         (header, labels.iter().map(|label| cell(spread(label))).collect())
     };
-    let measured = groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::CPU).is_some()));
+    let measured =
+        groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::CPU).is_some()));
     let rows: Vec<_> = measured.map(row).collect();
     (!rows.is_empty()).then(|| Table {
         caption: "CPU seconds of the server per 100,000 events: median (least–greatest)".into(),
@@ -43,7 +45,8 @@ pub fn overview(groups: &[Group]) -> Option<Table> {
 
 /// The headline figures of one scenario: a row for each label.
 pub fn headline_figures(group: &Group) -> Table {
-    let has_any = |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
+    let has_any =
+        |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
     let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
     let figures: Vec<&str> = group.figures().into_iter().filter(is_shown).collect();
     let row = |series: &Series| {

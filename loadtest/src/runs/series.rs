@@ -1,6 +1,6 @@
 //! Groups comparable runs: first by scenario and parameters, then by label.
 
-use super::{Run, MedianAndRange};
+use super::{MedianAndRange, Run};
 
 /// A scenario with its parameters, and all of its runs.
 #[derive(Debug)]

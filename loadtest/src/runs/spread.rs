@@ -45,9 +45,15 @@ mod tests {
 
     #[test]
     fn median_min_and_max_are_computed() {
-        assert_eq!(MedianAndRange::from_values([3.0, 1.0, 2.0]), Some(MedianAndRange { median: 2.0, min: 1.0, max: 3.0, count: 3 }));
+        assert_eq!(
+            MedianAndRange::from_values([3.0, 1.0, 2.0]),
+            Some(MedianAndRange { median: 2.0, min: 1.0, max: 3.0, count: 3 })
+        );
         assert_eq!(MedianAndRange::from_values([4.0, 1.0, 3.0, 2.0]).map(|spread| spread.median), Some(2.5));
-        assert_eq!(MedianAndRange::from_values([7.0]), Some(MedianAndRange { median: 7.0, min: 7.0, max: 7.0, count: 1 }));
+        assert_eq!(
+            MedianAndRange::from_values([7.0]),
+            Some(MedianAndRange { median: 7.0, min: 7.0, max: 7.0, count: 1 })
+        );
         assert_eq!(MedianAndRange::from_values([f64::NAN]), None);
     }
 

@@ -61,7 +61,13 @@ impl IqHandler for BridgeReports {
 }
 
 pub(crate) fn register(registry: &mut Registry) {
-    registry.add("bridge.list", "GET /bridges", Viewer, "Bridges. Lists the bridges, with their status and message counts.", list);
+    registry.add(
+        "bridge.list",
+        "GET /bridges",
+        Viewer,
+        "Bridges. Lists the bridges, with their status and message counts.",
+        list,
+    );
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -40,7 +40,10 @@ pub async fn serve(
     axum::serve(listener, routes).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
-async fn ready(State(shared): State<MonitoringState>, Query(query): Query<Vec<(String, String)>>) -> (StatusCode, String) {
+async fn ready(
+    State(shared): State<MonitoringState>,
+    Query(query): Query<Vec<(String, String)>>,
+) -> (StatusCode, String) {
     let excluded: Vec<_> =
         query.iter().filter(|(name, _)| name == "exclude").map(|(_, check)| check.as_str()).collect();
     let (ready, text) = shared.health.report(&excluded);

@@ -169,7 +169,10 @@ impl Message {
             }),
             subject: element.child(ns::CLIENT, "subject").map(Element::text),
             thread: element.child(ns::CLIENT, "thread").map(Element::text),
-            state: CHAT_STATE_NAMES.iter().find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some()).map(|it| it.0),
+            state: CHAT_STATE_NAMES
+                .iter()
+                .find(|(_, name)| element.child(ns::CHAT_STATES, name).is_some())
+                .map(|it| it.0),
             displayed: id_of(ns::MARKERS, "displayed"),
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),

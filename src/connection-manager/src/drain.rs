@@ -79,7 +79,8 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
     let mut disconnected = Vec::new();
     for wave in 0..DISCONNECT_WAVES {
         let now_s = shared.clock.now_s();
-        let idlest = select_idlest(live_sessions(shared), DISCONNECT_WAVES - wave, |session| session.idle_seconds(now_s));
+        let idlest =
+            select_idlest(live_sessions(shared), DISCONNECT_WAVES - wave, |session| session.idle_seconds(now_s));
         if idlest.is_empty() {
             break;
         }

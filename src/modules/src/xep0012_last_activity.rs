@@ -94,7 +94,9 @@ impl Module for LastActivity {
 impl IqHandler for LastActivity {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let last = match request.scope {
-            Scope::Server => ActivityRecord { last_active_at: self.started_at, status: None }.into_response(context.now()),
+            Scope::Server => {
+                ActivityRecord { last_active_at: self.started_at, status: None }.into_response(context.now())
+            }
             Scope::OwnAccount => account_last_activity(context).await?,
             Scope::OtherAccount if context.presence_is_visible_to(request.from).await? => {
                 account_last_activity(context).await?

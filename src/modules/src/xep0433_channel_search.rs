@@ -104,9 +104,11 @@ fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
             "Search by keyword (q) or list all channels (all), but not both.",
         ),
         (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
-        (false, false, _) => {
-            bad_request(ErrorType::Cancel, detail("no-search-conditions"), "Enter search terms (q) or request all channels (all).")
-        }
+        (false, false, _) => bad_request(
+            ErrorType::Cancel,
+            detail("no-search-conditions"),
+            "Enter search terms (q) or request all channels (all).",
+        ),
     }
 }
 

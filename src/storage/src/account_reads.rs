@@ -50,7 +50,12 @@ pub(crate) struct AccountReads {
 
 impl AccountReads {
     pub(crate) fn new(start: impl Fn(&'static LazyLock<BulkStatement>) -> BatchedRead) -> Self {
-        Self { rosters: start(&SELECT_ROSTER), keys: start(&SELECT_DATA_KEYS), values: start(&SELECT_DATA_VALUE), last_items: start(&SELECT_LAST_ITEM) }
+        Self {
+            rosters: start(&SELECT_ROSTER),
+            keys: start(&SELECT_DATA_KEYS),
+            values: start(&SELECT_DATA_VALUE),
+            last_items: start(&SELECT_LAST_ITEM),
+        }
     }
 
     pub(crate) fn queue_level(&self) -> QueueLevel {

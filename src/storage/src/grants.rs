@@ -19,7 +19,8 @@ macro_rules! granted_values {
 
 const SELECT_GRANTING_ACCOUNTS: &str =
     concat!("SELECT account ", granted_values!(), " AND account > $2 ORDER BY account LIMIT $3");
-const SELECT_GRANTED_VALUES: &str = concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
+const SELECT_GRANTED_VALUES: &str =
+    concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
 const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";
@@ -35,7 +36,8 @@ pub(crate) async fn find_for_grantee(
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
         let (from, count) = (Value::Text(&after), Value::number(limit as u64));
-        let rosters = query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
+        let rosters =
+            query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
         let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
         // If a list reached `limit`, the page ends at its last holder. If both did, it ends at the smaller of the two.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());

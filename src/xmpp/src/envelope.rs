@@ -451,7 +451,9 @@ impl Envelope {
     pub fn error_with(&self, error: &StanzaError, condition: &Element) -> Option<Self> {
         const ERROR_END_TAG: &[u8] = b"</error>";
         let mut answer = self.error(error)?;
-        answer.content = [answer.content.strip_suffix(ERROR_END_TAG)?, &condition.to_bytes(ns::CLIENT), ERROR_END_TAG].concat().into();
+        answer.content = [answer.content.strip_suffix(ERROR_END_TAG)?, &condition.to_bytes(ns::CLIENT), ERROR_END_TAG]
+            .concat()
+            .into();
         Some(answer)
     }
 

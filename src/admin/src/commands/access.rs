@@ -18,7 +18,13 @@ use crate::types::{Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period,
 const ID_DIGITS: usize = 12;
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("role.list", "GET /roles", Administrator, "Roles. Lists the accounts that have an administrative role.", roles);
+    registry.add(
+        "role.list",
+        "GET /roles",
+        Administrator,
+        "Roles. Lists the accounts that have an administrative role.",
+        roles,
+    );
     registry.add(
         "role.grant",
         "PUT /roles/{account}",
@@ -26,7 +32,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Grant role. It replaces the account's current one, and the account must log in again.",
         grant,
     );
-    registry.add("role.get", "GET /roles/{account}", Administrator, "Role. Shows one account's administrative role.", get_role);
+    registry.add(
+        "role.get",
+        "GET /roles/{account}",
+        Administrator,
+        "Role. Shows one account's administrative role.",
+        get_role,
+    );
     let text = "Edit role. Omitted fields keep their values. After a change, the account must log in again.";
     registry.add("role.update", "PATCH /roles/{account}", Administrator, text, update_role);
     registry.add("role.revoke", "DELETE /roles/{account}", Administrator, "Revoke role", revoke_role).effect =

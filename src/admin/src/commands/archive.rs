@@ -38,8 +38,15 @@ pub(super) fn register(registry: &mut Registry) {
         "Index old messages. Adds the messages from before storage.search_index was set, in the background.",
         reindex,
     );
-    registry.add("room.history", "GET /rooms/{room}/history", Operator, "History. Lists the room's archived messages.", history).effect =
-        Effect::AuditedRead;
+    registry
+        .add(
+            "room.history",
+            "GET /rooms/{room}/history",
+            Operator,
+            "History. Lists the room's archived messages.",
+            history,
+        )
+        .effect = Effect::AuditedRead;
     registry.add(
         "stanzas.trace",
         "PUT /users/{account}/trace",

@@ -14,13 +14,37 @@ use crate::registry::{Call, Effect, Registry};
 use crate::types::{Done, Page, Paging, Time, done, matches};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("cluster.load", "GET /cluster/load", Viewer, "Load. Shows the cluster's sessions, traffic and delivery latency.", load);
+    registry.add(
+        "cluster.load",
+        "GET /cluster/load",
+        Viewer,
+        "Load. Shows the cluster's sessions, traffic and delivery latency.",
+        load,
+    );
     registry.add("cluster.samples", "GET /cluster/samples", Viewer, "Last five minutes", samples);
-    registry.add("cluster.health", "GET /cluster", Viewer, "Health. Shows the status of the cluster, its shards and its database.", health);
+    registry.add(
+        "cluster.health",
+        "GET /cluster",
+        Viewer,
+        "Health. Shows the status of the cluster, its shards and its database.",
+        health,
+    );
     registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", managers);
     registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", routers);
-    registry.add("cluster.shards", "GET /cluster/shards", Viewer, "Shards. Lists each shard's leader, replicas and session count.", shards);
-    registry.add("cluster.certificates", "GET /cluster/certificates", Viewer, "Certificates. Lists the connection managers' certificates and when they expire.", certificates);
+    registry.add(
+        "cluster.shards",
+        "GET /cluster/shards",
+        Viewer,
+        "Shards. Lists each shard's leader, replicas and session count.",
+        shards,
+    );
+    registry.add(
+        "cluster.certificates",
+        "GET /cluster/certificates",
+        Viewer,
+        "Certificates. Lists the connection managers' certificates and when they expire.",
+        certificates,
+    );
     registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", warnings);
     registry.add(
         "cluster.drain",

@@ -22,7 +22,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
         add,
     );
-    registry.add("domain.get", "GET /domains/{name}", Viewer, "Domain. Shows one hosted domain and where it is configured.", get);
+    registry.add(
+        "domain.get",
+        "GET /domains/{name}",
+        Viewer,
+        "Domain. Shows one hosted domain and where it is configured.",
+        get,
+    );
     registry.add(
         "domain.remove",
         "DELETE /domains/{name}",
@@ -44,7 +50,15 @@ pub(super) fn register(registry: &mut Registry) {
         "Change. The new value reaches all nodes within seconds.",
         set,
     );
-    registry.add("setting.reset", "DELETE /settings/{key}", Administrator, "Reset. Removes the setting's stored value, so that the inherited or default value applies.", reset).effect = Effect::Change;
+    registry
+        .add(
+            "setting.reset",
+            "DELETE /settings/{key}",
+            Administrator,
+            "Reset. Removes the setting's stored value, so that the inherited or default value applies.",
+            reset,
+        )
+        .effect = Effect::Change;
 }
 
 #[derive(Serialize, JsonSchema)]

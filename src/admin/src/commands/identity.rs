@@ -20,9 +20,13 @@ use crate::types::{Domain, Done, Page, Password, done};
 const PROVIDERS: &str = "authentication.providers";
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("ldap.show", "GET /domains/{domain}/ldap", Administrator, "Directory. Shows the domain's LDAP settings.", |call, domain| {
-        show::<LdapForm>(call, domain, ldap::NAME)
-    });
+    registry.add(
+        "ldap.show",
+        "GET /domains/{domain}/ldap",
+        Administrator,
+        "Directory. Shows the domain's LDAP settings.",
+        |call, domain| show::<LdapForm>(call, domain, ldap::NAME),
+    );
     registry.add(
         "ldap.configure",
         "PATCH /domains/{domain}/ldap",

@@ -12,7 +12,13 @@ use crate::registry::{Call, Registry};
 use crate::types::{Account, Address, Done, Listing, Page, done};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("user.roster", "GET /users/{account}/roster", UserManager, "Contacts. Lists the contacts in the account's roster.", roster);
+    registry.add(
+        "user.roster",
+        "GET /users/{account}/roster",
+        UserManager,
+        "Contacts. Lists the contacts in the account's roster.",
+        roster,
+    );
     registry.add("user.set-contact", "PUT /users/{account}/roster/{contact}", UserManager, "Set contact", set_contact);
     registry.add(
         "user.remove-contact",

@@ -31,7 +31,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Edit user. Omitted fields keep their values.",
         update,
     );
-    registry.add("user.properties", "GET /users/{account}/properties", Viewer, "Properties. Shows the account's custom key-value pairs.", properties);
+    registry.add(
+        "user.properties",
+        "GET /users/{account}/properties",
+        Viewer,
+        "Properties. Shows the account's custom key-value pairs.",
+        properties,
+    );
     registry.add(
         "user.set-properties",
         "PUT /users/{account}/properties",
@@ -60,7 +66,15 @@ pub(super) fn register(registry: &mut Registry) {
         "Change provider. The account keeps its data. Its earlier password, sessions and tokens end.",
         set_provider,
     );
-    registry.add("user.unlock", "DELETE /users/{account}/lock", UserManager, "Unlock. Lets the account log in again.", unlock).effect = Effect::Change;
+    registry
+        .add(
+            "user.unlock",
+            "DELETE /users/{account}/lock",
+            UserManager,
+            "Unlock. Lets the account log in again.",
+            unlock,
+        )
+        .effect = Effect::Change;
     registry.add(
         "user.remove",
         "DELETE /users/{account}",
@@ -216,7 +230,10 @@ struct UserUpdate {
     password: Option<Password>,
 }
 
-async fn update(call: Call, UserUpdate { account, name, email, locked, password }: UserUpdate) -> Result<Saved<Details>> {
+async fn update(
+    call: Call,
+    UserUpdate { account, name, email, locked, password }: UserUpdate,
+) -> Result<Saved<Details>> {
     let is_locked = require_account(&call, &account).await?.is_locked;
     if let Some(password) = password {
         call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;

@@ -429,7 +429,8 @@ impl Session {
             self.context.shared.uplink.call_peer_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
-        while let Some(batch) = self.pending_submit.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
+        while let Some(batch) =
+            self.pending_submit.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
         {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");

@@ -24,7 +24,13 @@ const BATCH_SIZE: usize = 500;
 pub(crate) fn declare(it: &mut Declarations) {
     it.command("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
     it.command("group.create", "POST /domains/{domain}/groups", UserManager, "Create group", create);
-    it.command("group.get", "GET /domains/{domain}/groups/{name}", Viewer, "Group. Shows one group's settings and member count.", get);
+    it.command(
+        "group.get",
+        "GET /domains/{domain}/groups/{name}",
+        Viewer,
+        "Group. Shows one group's settings and member count.",
+        get,
+    );
     let text = "Edit group. Omitted fields keep their values.";
     it.command("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
     it.command("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", show);
@@ -44,7 +50,13 @@ pub(crate) fn declare(it: &mut Declarations) {
         "Delete group. Its members' accounts stay.",
         delete,
     );
-    it.command("group.properties", "GET /domains/{domain}/groups/{name}/properties", Viewer, "Properties. Shows the group's custom key-value pairs.", properties);
+    it.command(
+        "group.properties",
+        "GET /domains/{domain}/groups/{name}/properties",
+        Viewer,
+        "Properties. Shows the group's custom key-value pairs.",
+        properties,
+    );
     it.command(
         "group.set-properties",
         "PUT /domains/{domain}/groups/{name}/properties",
@@ -59,7 +71,13 @@ pub(crate) fn declare(it: &mut Declarations) {
         "Set sharing. Decides how the group appears in its members' rosters.",
         configure,
     );
-    it.command("user.groups", "GET /users/{account}/groups", Viewer, "Groups. Lists the groups that the account belongs to.", groups_of_user);
+    it.command(
+        "user.groups",
+        "GET /users/{account}/groups",
+        Viewer,
+        "Groups. Lists the groups that the account belongs to.",
+        groups_of_user,
+    );
     it.personal_data.push(Box::new(Memberships));
 }
 
@@ -213,7 +231,11 @@ struct GroupUpdate {
 }
 
 /// Writes the fields that differ from `current`.
-async fn write_changed_fields(call: &Call, GroupUpdate { group, fields }: &GroupUpdate, current: GroupSummary) -> Result<()> {
+async fn write_changed_fields(
+    call: &Call,
+    GroupUpdate { group, fields }: &GroupUpdate,
+    current: GroupSummary,
+) -> Result<()> {
     let label = fields.label.clone().or(current.label.clone()).filter(|label| !label.is_empty());
     let is_hidden = fields.hidden.unwrap_or(current.hidden);
     if (&label, is_hidden) != (&current.label, current.hidden) {

@@ -138,7 +138,8 @@ impl Rooms {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
                     // Only a list can exceed the limit. Reading a list changes no state, so it is safe to fail here.
                     if answer.weight() > ANSWER_BYTES_MAX {
-                        return Err(StanzaError::new(Condition::PolicyViolation).with_text("The requested list exceeds the response size limit."));
+                        return Err(StanzaError::new(Condition::PolicyViolation)
+                            .with_text("The requested list exceeds the response size limit."));
                     }
                     effects.send.push(Outgoing::to(from.clone(), answer));
                     Ok(effects)

@@ -12,7 +12,13 @@ use super::KEY;
 use crate::entity::parse_stored_xml;
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("user.profile", "GET /users/{account}/profile", Viewer, "Profile. Shows the name and contact details from the account's vCard.", profile);
+    declarations.command(
+        "user.profile",
+        "GET /users/{account}/profile",
+        Viewer,
+        "Profile. Shows the name and contact details from the account's vCard.",
+        profile,
+    );
     declarations.command(
         "user.set-profile",
         "PUT /users/{account}/profile",

@@ -24,7 +24,13 @@ const PREFIX: &str = "pubsub#";
 pub(super) fn declare(declarations: &mut Declarations) {
     declarations.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
     declarations.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
-    declarations.command("pubsub.get", "GET /domains/{domain}/nodes/{node}", Viewer, "Node. Shows one node's configuration.", get);
+    declarations.command(
+        "pubsub.get",
+        "GET /domains/{domain}/nodes/{node}",
+        Viewer,
+        "Node. Shows one node's configuration.",
+        get,
+    );
     let text = "Edit node. Omitted fields keep their values.";
     declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
     declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
@@ -35,7 +41,13 @@ pub(super) fn declare(declarations: &mut Declarations) {
         "Configure node",
         configure,
     );
-    declarations.command("pubsub.set", "PUT /domains/{domain}/nodes/{node}/settings/{name}", Operator, "Change. Changes one of the node's settings.", set);
+    declarations.command(
+        "pubsub.set",
+        "PUT /domains/{domain}/nodes/{node}/settings/{name}",
+        Operator,
+        "Change. Changes one of the node's settings.",
+        set,
+    );
     declarations.command(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
@@ -219,7 +231,8 @@ struct OneSetting {
 }
 
 async fn set(call: Call, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
-    configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) }).await
+    configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
+        .await
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -16,7 +16,13 @@ use crate::xep0060_pubsub::item_collection;
 const DEVICE_LISTS: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("user.devices", "GET /users/{account}/devices", Viewer, "Devices. Lists the account's OMEMO devices and push registrations.", devices);
+    declarations.command(
+        "user.devices",
+        "GET /users/{account}/devices",
+        Viewer,
+        "Devices. Lists the account's OMEMO devices and push registrations.",
+        devices,
+    );
     declarations.command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", nodes);
     declarations.command(
         "user.remove-node",

@@ -143,7 +143,9 @@ impl Module for Pep {
         hooks.session_available(Order::Copies, self.clone());
         hooks.inbound_subscription(Order::Copies, self.clone());
         hooks.inbound_message(Order::Changes, self.clone());
-        hooks.interceptors.extend(self.caps.clone().map(|caps| Arc::new(remote::RemoteCapsTracker(caps, self.clone())) as _));
+        hooks
+            .interceptors
+            .extend(self.caps.clone().map(|caps| Arc::new(remote::RemoteCapsTracker(caps, self.clone())) as _));
         hooks.nodes.push(self);
     }
 }

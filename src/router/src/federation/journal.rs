@@ -110,8 +110,13 @@ impl Journal {
 
     async fn load(&mut self) -> Result<(), StoreError> {
         if !self.is_loaded {
-            let state =
-                self.leader.peers().router.store.log_state(self.leader.peers().fence, &self.owner, RECENT_IDS_TO_LOAD).await?;
+            let state = self
+                .leader
+                .peers()
+                .router
+                .store
+                .log_state(self.leader.peers().fence, &self.owner, RECENT_IDS_TO_LOAD)
+                .await?;
             state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.set_stored(id.0, true));
             if state.waiting > 0 {
                 self.usage = self.read_usage().await?;

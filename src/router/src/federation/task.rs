@@ -392,8 +392,8 @@ impl QueueTask {
             let stanzas =
                 self.window.take(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
             stream.batch += u64::from(!stanzas.is_empty());
-            let is_due =
-                now >= stream.polled_at + if stream.acknowledged < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
+            let is_due = now
+                >= stream.polled_at + if stream.acknowledged < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
                 caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
             }

@@ -140,16 +140,28 @@ impl RouterMetrics {
         let counters = [
             ("sessions_bound", "Sessions bound", &self.sessions_bound),
             ("sessions_resumed", "Sessions resumed", &self.sessions_resumed),
-            ("archive_entries_pruned", "Archived messages deleted after their retention period", &self.archive_entries_pruned),
+            (
+                "archive_entries_pruned",
+                "Archived messages deleted after their retention period",
+                &self.archive_entries_pruned,
+            ),
             ("stanzas_routed", "Stanzas routed to their recipient's shard", &self.stanzas_routed),
             ("stanzas_forwarded", "Stanzas forwarded to other routers", &self.stanzas_forwarded),
-            ("stanzas_spread", "Messages that services have broadcast, such as group chat messages", &self.messages_broadcast),
+            (
+                "stanzas_spread",
+                "Messages that services have broadcast, such as group chat messages",
+                &self.messages_broadcast,
+            ),
             (
                 "stanzas_spread_copies",
                 "Copies of broadcast messages sent to other routers and connection managers",
                 &self.broadcast_copies,
             ),
-            ("stanzas_bounced", "Stanzas returned with an error because they could not be routed", &self.stanzas_bounced),
+            (
+                "stanzas_bounced",
+                "Stanzas returned with an error because they could not be routed",
+                &self.stanzas_bounced,
+            ),
             ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.stanzas_dropped),
             ("outbox_overflows", "Sessions ended because their client read too slowly", &self.outbox_overflows),
             (
@@ -180,8 +192,16 @@ impl RouterMetrics {
             ),
             ("led_shards", "Shards that this router leads", &self.led_shards),
             ("sessions", "Sessions in the shards that this router leads", &self.sessions),
-            ("sessions_detached", "Sessions awaiting resumption in the shards that this router leads", &self.sessions_detached),
-            ("sessions_hibernating", "Detached sessions that are kept for push notifications", &self.sessions_hibernating),
+            (
+                "sessions_detached",
+                "Sessions awaiting resumption in the shards that this router leads",
+                &self.sessions_detached,
+            ),
+            (
+                "sessions_hibernating",
+                "Detached sessions that are kept for push notifications",
+                &self.sessions_hibernating,
+            ),
             ("managers", "Connection managers linked to this router", &self.managers_linked),
             ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
         ];

@@ -119,7 +119,10 @@ impl ElectionTimer {
 
     /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
-        ElectionTimer { started_at: clock::instant(), timeout: clock::random_duration(Duration::ZERO, settings.heartbeat) }
+        ElectionTimer {
+            started_at: clock::instant(),
+            timeout: clock::random_duration(Duration::ZERO, settings.heartbeat),
+        }
     }
 
     /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one

@@ -388,9 +388,9 @@ impl Managers {
 
     /// Forgets the managers that have been gone for longer than `grace` (P7).
     pub fn forget_lost(&self, now: Instant, grace: Duration) {
-        self.known
-            .lock()
-            .retain(|_, known| !known.links.is_empty() || now.saturating_duration_since(known.links_changed_at) <= grace);
+        self.known.lock().retain(|_, known| {
+            !known.links.is_empty() || now.saturating_duration_since(known.links_changed_at) <= grace
+        });
     }
 
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
@@ -437,7 +437,9 @@ impl Managers {
         let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
         let all = self.known.lock();
         match all.get(name) {
-            Some(known) => known.links.is_empty() && (known.is_superseded || has_timed_out(known.links_changed_at.max(since))),
+            Some(known) => {
+                known.links.is_empty() && (known.is_superseded || has_timed_out(known.links_changed_at.max(since)))
+            }
             None => has_timed_out(since) || all.keys().any(|other| other.name == name.name),
         }
     }

@@ -72,8 +72,10 @@ async fn request_that_needs_a_commit_waits_for_quorum() {
 async fn a_login_is_answered_by_the_leader_of_the_account() {
     let world = World::single_router().await;
     let mut manager = Manager::attach(&world, "cm-1").await;
-    let administration =
-        RouterAdministration { router: world.router(FIRST_ROUTER), database_description: std::sync::Arc::new(String::new) };
+    let administration = RouterAdministration {
+        router: world.router(FIRST_ROUTER),
+        database_description: std::sync::Arc::new(String::new),
+    };
     let action = AccountAction::Create { password: Secret::from("secret") };
     let created = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
     assert_eq!(created, Ok(Outcome::Done));
@@ -185,8 +187,10 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
     let mut manager = Manager::attach(&world, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let first_router = world.router(FIRST_ROUTER);
-    let guard =
-        first_frame_guard(&first_router.active_shard_leader(sending.shard).expect("the router leads the shard"), sending);
+    let guard = first_frame_guard(
+        &first_router.active_shard_leader(sending.shard).expect("the router leads the shard"),
+        sending,
+    );
     let jid = |text: &str| Jid::parse(text).expect("a JID");
     let private_message = Envelope::new(StanzaType::Message(MessageType::Chat));
     let private_message =
@@ -397,8 +401,10 @@ async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() 
     let session = manager.bind_available(&juliet(), "balcony").await;
     world.network.partition("cm-1");
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    let administration =
-        RouterAdministration { router: world.router(FIRST_ROUTER), database_description: std::sync::Arc::new(String::new) };
+    let administration = RouterAdministration {
+        router: world.router(FIRST_ROUTER),
+        database_description: std::sync::Arc::new(String::new),
+    };
     let action = AccountAction::CloseSessions { resource: None };
     let closed = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
     assert_eq!(closed, Ok(Outcome::Done));

@@ -5,7 +5,7 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _, SqliteConnect
 
 use super::offline;
 use super::page::{PlannedIndex, planned_statements};
-use crate::account_reads::{SELECT_DATA_KEYS, SELECT_LAST_ITEM, SELECT_ROSTER, SELECT_DATA_VALUE};
+use crate::account_reads::{SELECT_DATA_KEYS, SELECT_DATA_VALUE, SELECT_LAST_ITEM, SELECT_ROSTER};
 use crate::database::BulkStatement;
 use crate::verifiers::SELECT_VERIFIER;
 use crate::{PostgresOptions, SqlStore};

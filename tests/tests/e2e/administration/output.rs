@@ -52,8 +52,11 @@ fn an_import_report_escapes_imported_text() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let (file, data) = (directory.path().join("users.csv"), directory.path().join("data"));
-        std::fs::write(&file, format!("username,password,{}\nromeo,a long password,x\n", TEXT_WITH_CONTROLS.replace('\n', "")))
-            .unwrap();
+        std::fs::write(
+            &file,
+            format!("username,password,{}\nromeo,a long password,x\n", TEXT_WITH_CONTROLS.replace('\n', "")),
+        )
+        .unwrap();
         let arguments = ["import", "csv", file.to_str().unwrap(), "--data", data.to_str().unwrap()];
         for options in [&[][..], &["--json"]] {
             let report = vesta(&[&arguments, options].concat(), "").await.expect_success();

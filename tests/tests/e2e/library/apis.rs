@@ -185,7 +185,8 @@ impl Payload for NumberPayload {
 }
 
 async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
-    let (mut numbers, mut message) = (juliet.messages_with::<NumberPayload>(), stanza::chat(juliet.jid.clone(), "seven"));
+    let (mut numbers, mut message) =
+        (juliet.messages_with::<NumberPayload>(), stanza::chat(juliet.jid.clone(), "seven"));
     message.append(&NumberPayload(7).to_element());
     romeo.send(message).await?;
     assert_eq!(next(&mut numbers).await, (romeo.jid.clone(), NumberPayload(7)));

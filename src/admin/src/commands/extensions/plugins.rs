@@ -25,7 +25,13 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
         replace::<Plugins>(call, form)
     });
-    registry.add("plugin.enable", "POST /plugins/{name}/enable", Administrator, "Enable. Turns the plug-in on.", set_enabled::<Plugins, true>);
+    registry.add(
+        "plugin.enable",
+        "POST /plugins/{name}/enable",
+        Administrator,
+        "Enable. Turns the plug-in on.",
+        set_enabled::<Plugins, true>,
+    );
     registry.add(
         "plugin.disable",
         "POST /plugins/{name}/disable",
@@ -33,7 +39,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Disable. Turns the plug-in off and keeps its settings.",
         set_enabled::<Plugins, false>,
     );
-    registry.add("plugin.remove", "DELETE /plugins/{name}", Administrator, "Remove. Deletes the plug-in's registration.", remove::<Plugins>);
+    registry.add(
+        "plugin.remove",
+        "DELETE /plugins/{name}",
+        Administrator,
+        "Remove. Deletes the plug-in's registration.",
+        remove::<Plugins>,
+    );
 }
 
 struct Plugins;

@@ -16,9 +16,13 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list);
     let text = "Add rule. A stanza must meet all its conditions.";
     registry.add("rule.add", "POST /rules", Administrator, text, add_rule);
-    registry.add("rule.get", "GET /rules/{name}", Operator, "Rule. Shows one rule's conditions and action.", |call: Call, Named { name }| async move {
-        find(&call, &name)
-    });
+    registry.add(
+        "rule.get",
+        "GET /rules/{name}",
+        Operator,
+        "Rule. Shows one rule's conditions and action.",
+        |call: Call, Named { name }| async move { find(&call, &name) },
+    );
     registry.add(
         "rule.update",
         "PATCH /rules/{name}",
@@ -27,8 +31,20 @@ pub(super) fn register(registry: &mut Registry) {
         update_rule,
     );
     registry.add("rule.set", "PUT /rules/{name}", Administrator, "Edit. Replaces all fields.", replace_rule);
-    registry.add("rule.enable", "POST /rules/{name}/enable", Administrator, "Enable. Turns the rule on.", set_enabled::<Rules, true>);
-    registry.add("rule.disable", "POST /rules/{name}/disable", Administrator, "Disable. Turns the rule off and keeps its settings.", set_enabled::<Rules, false>);
+    registry.add(
+        "rule.enable",
+        "POST /rules/{name}/enable",
+        Administrator,
+        "Enable. Turns the rule on.",
+        set_enabled::<Rules, true>,
+    );
+    registry.add(
+        "rule.disable",
+        "POST /rules/{name}/disable",
+        Administrator,
+        "Disable. Turns the rule off and keeps its settings.",
+        set_enabled::<Rules, false>,
+    );
     registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove. Deletes the rule.", remove::<Rules>);
 }
 

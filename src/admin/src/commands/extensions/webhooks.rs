@@ -18,7 +18,13 @@ use crate::types::{
 };
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("webhook.list", "GET /webhooks", Administrator, "Webhooks. Lists the webhooks, with counts of pending and failed deliveries.", list);
+    registry.add(
+        "webhook.list",
+        "GET /webhooks",
+        Administrator,
+        "Webhooks. Lists the webhooks, with counts of pending and failed deliveries.",
+        list,
+    );
     registry.add(
         "webhook.add",
         "POST /webhooks",
@@ -55,7 +61,13 @@ pub(super) fn register(registry: &mut Registry) {
         set_enabled::<Webhooks, false>,
     );
     registry.add("webhook.remove", "DELETE /webhooks/{name}", Administrator, "Remove. Its queue is deleted.", delete);
-    registry.add("webhook.deliveries", "GET /webhooks/{name}/deliveries", Administrator, "Deliveries. Lists the webhook's deliveries and their status.", deliveries);
+    registry.add(
+        "webhook.deliveries",
+        "GET /webhooks/{name}/deliveries",
+        Administrator,
+        "Deliveries. Lists the webhook's deliveries and their status.",
+        deliveries,
+    );
     registry.add(
         "webhook.retry",
         "POST /webhooks/{name}/retries",

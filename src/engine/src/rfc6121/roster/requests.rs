@@ -42,7 +42,9 @@ impl IqHandler for RosterHandler {
         }
         // §2.3.3: a roster set contains exactly one item.
         let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
-            return Err(StanzaError::new(Condition::BadRequest).with_text("A roster set must contain exactly one item."));
+            return Err(
+                StanzaError::new(Condition::BadRequest).with_text("A roster set must contain exactly one item.")
+            );
         };
         match item.subscription {
             Subscription::Remove => remove(context, item, request.stanza).await,

@@ -85,7 +85,9 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
         return;
     }
     let recipient_state = match resolve_as_bare(context, &stanza, action, targets) {
-        (DeliveryAction::ToResource | DeliveryAction::ToAllAccepting, targets) => RecipientState::from_sessions(&targets),
+        (DeliveryAction::ToResource | DeliveryAction::ToAllAccepting, targets) => {
+            RecipientState::from_sessions(&targets)
+        }
         (DeliveryAction::StoreOffline, _) => match context.account.exists(context.ports).await {
             Ok(true) => RecipientState::NoSession,
             Ok(false) => return handle_missing_account(context, stanza).await,

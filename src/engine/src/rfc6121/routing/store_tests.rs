@@ -114,7 +114,8 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     juliet.sends("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>");
     assert!(juliet.takes().is_some_and(|answer| answer.id.as_deref() == Some("r")));
     field.sends(&format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
-    juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_SECOND_JID}'><query xmlns='jabber:iq:version'/></iq>"));
+    juliet
+        .receives(&format!("<iq type='get' id='v' from='{ROMEO_SECOND_JID}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
 
     world.release_store();
@@ -314,10 +315,14 @@ fn send_error_is_not_queued_behind_pending_incoming_messages() {
     world.remote_domain("montague.example");
     let romeo = world.online(ROMEO_FULL_JID);
     world.hold_store();
-    world.remote_sends(&format!("<message type='chat' from='{REMOTE_JID}' to='{ROMEO_FULL_JID}'><body>1</body></message>"));
+    world.remote_sends(&format!(
+        "<message type='chat' from='{REMOTE_JID}' to='{ROMEO_FULL_JID}'><body>1</body></message>"
+    ));
     world.store().set_full(true);
     send_chat(&romeo, REMOTE_JID, "<body>2</body>");
-    world.remote_receives(&format!("<message type='chat' from='{ROMEO_FULL_JID}' to='{REMOTE_JID}'><body>2</body></message>"));
+    world.remote_receives(&format!(
+        "<message type='chat' from='{ROMEO_FULL_JID}' to='{REMOTE_JID}'><body>2</body></message>"
+    ));
     expect_error(&romeo, REMOTE_JID, "<body>2</body>", "resource-constraint");
     world.nobody_receives_anything();
 }

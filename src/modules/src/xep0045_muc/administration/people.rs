@@ -16,7 +16,13 @@ use super::rooms::configuration;
 use super::send_to_room;
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.command("room.occupants", "GET /rooms/{room}/occupants", Viewer, "Occupants. Lists the users who are in the room now.", occupants);
+    it.command(
+        "room.occupants",
+        "GET /rooms/{room}/occupants",
+        Viewer,
+        "Occupants. Lists the users who are in the room now.",
+        occupants,
+    );
     it.command(
         "room.kick",
         "DELETE /rooms/{room}/occupants/{nick}",
@@ -24,7 +30,13 @@ pub(super) fn declare(it: &mut Declarations) {
         "Kick. The occupant can join again.",
         kick,
     );
-    it.command("room.affiliations", "GET /rooms/{room}/affiliations", Viewer, "Affiliations. Lists the addresses that are affiliated with the room.", affiliations);
+    it.command(
+        "room.affiliations",
+        "GET /rooms/{room}/affiliations",
+        Viewer,
+        "Affiliations. Lists the addresses that are affiliated with the room.",
+        affiliations,
+    );
     it.command(
         "room.affiliation",
         "PUT /rooms/{room}/affiliations/{member}",

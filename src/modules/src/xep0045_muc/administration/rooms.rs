@@ -27,12 +27,30 @@ const SCAN_PAGE_SIZE: u64 = 1_000;
 pub(super) fn declare(it: &mut Declarations) {
     it.command("room.list", "GET /rooms", Viewer, "Rooms", list);
     it.command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create);
-    it.command("room.get", "GET /rooms/{room}", Viewer, "Room. Shows one room's owner, subject and configuration.", get);
+    it.command(
+        "room.get",
+        "GET /rooms/{room}",
+        Viewer,
+        "Room. Shows one room's owner, subject and configuration.",
+        get,
+    );
     it.command("room.update", "PATCH /rooms/{room}", Operator, "Edit room. Omitted fields keep their values.", update);
     it.command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show);
     it.command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
-    it.command("room.set", "PUT /rooms/{room}/settings/{name}", Operator, "Change. Changes one of the room's settings.", set);
-    it.command("room.subject", "GET /rooms/{room}/subject", Viewer, "Subject. Shows the room's current subject.", subject);
+    it.command(
+        "room.set",
+        "PUT /rooms/{room}/settings/{name}",
+        Operator,
+        "Change. Changes one of the room's settings.",
+        set,
+    );
+    it.command(
+        "room.subject",
+        "GET /rooms/{room}/subject",
+        Viewer,
+        "Subject. Shows the room's current subject.",
+        subject,
+    );
     it.command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
     it.command(
         "room.close",

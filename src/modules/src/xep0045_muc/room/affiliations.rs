@@ -218,7 +218,8 @@ impl Room {
                 }
                 // §9.2: a ban is the only affiliation that a whole domain can have.
                 if person.local().is_none() && to > Affiliation::None {
-                    return Err(StanzaError::new(Condition::NotAcceptable).with_text("A domain can be banned, but cannot be a member, admin or owner."));
+                    return Err(StanzaError::new(Condition::NotAcceptable)
+                        .with_text("A domain can be banned, but cannot be a member, admin or owner."));
                 }
                 AffiliationChange { requester: requester_affiliation, target, to }.check()?;
                 let nick = item.nick.clone().filter(|_| item.jid.is_some());

@@ -162,7 +162,8 @@ async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity(
 #[tokio::test]
 async fn corrupt_table_files_never_lose_entries_silently() {
     let directory = flushed_directory().await;
-    let tables: Vec<_> = files(directory.path()).into_iter().filter(|file| file.components().any(is_tables_directory)).collect();
+    let tables: Vec<_> =
+        files(directory.path()).into_iter().filter(|file| file.components().any(is_tables_directory)).collect();
     assert!(!tables.is_empty());
     let mut refused = 0;
     for table in tables {

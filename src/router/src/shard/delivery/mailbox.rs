@@ -178,7 +178,9 @@ impl Mailbox {
     /// The newest message id that the client has from each room, given that it has received all stanzas up to `delivered`.
     pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
-        for undelivered in self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::from_envelope(stanza)) {
+        for undelivered in
+            self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::from_envelope(stanza))
+        {
             let of_room = high_water_marks.0.iter_mut().filter(|it| it.source == undelivered.source);
             of_room.for_each(|it| it.stored_id = it.stored_id.min(undelivered.stored_id - 1));
         }

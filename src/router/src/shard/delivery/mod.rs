@@ -445,7 +445,8 @@ fn transfer_responsibility(
     sessions: &mut HashMap<u64, Mailbox>,
 ) {
     let messages = undelivered.iter_mut().filter(|it| is_rerouted_on_session_end(&it.stanza));
-    let mut counts: MapByMessagePointer<_> = messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
+    let mut counts: MapByMessagePointer<_> =
+        messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
     if counts.is_empty() {
         return;
     }

@@ -327,7 +327,8 @@ impl Outbox {
             return ReleasedGuards::new();
         }
         let is_duplicate =
-            |stanza: &Envelope| match (BroadcastEntry::from_envelope(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED)) {
+            |stanza: &Envelope| match (BroadcastEntry::from_envelope(stanza), stanza.flags.has(Flags::MAYBE_DELIVERED))
+            {
                 _ if stanza.flags.has(Flags::JOIN_RESPONSE) => false,
                 (Some(entry), true) => high_water_marks.covers(entry),
                 (Some(entry), false) => high_water_marks.is_stale(stanza, entry),

@@ -40,7 +40,8 @@ impl Delivery {
     ) -> Option<DeliveryFollowUp> {
         // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
-        let outgoing = Outgoing { stanza, entry: BroadcastEntry::from_envelope(stanza), target_count: targets.len(), guard };
+        let outgoing =
+            Outgoing { stanza, entry: BroadcastEntry::from_envelope(stanza), target_count: targets.len(), guard };
         let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), Frames::new());
         let mut searched_links = Vec::new();
         let mut sessions = self.sessions.lock();

@@ -578,7 +578,8 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
     {
         delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
-    let high_water_marks = HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("a", 11, none)).into_iter().collect());
+    let high_water_marks =
+        HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("a", 11, none)).into_iter().collect());
     delivery.on_announced(
         KEY,
         link.clone(),
