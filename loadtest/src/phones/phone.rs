@@ -1,6 +1,6 @@
 //! One phone: the steps of its login, and its answers to incoming stanzas.
 
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -68,6 +68,7 @@ impl Phone {
     /// Creates a persistent room, and stays in it.
     pub async fn create_room(&mut self, room: &str) -> Result<(), Error> {
         self.send(vec![stanzas::join(room, &self.nick())]).await?;
+        self.wait_for(|stanza| matches!(stanza.kind, StanzaType::Presence(_))).await?;
         self.request(vec![stanzas::configure(room)]).await
     }
 
@@ -111,7 +112,11 @@ impl Phone {
         let Some(stanza) = self.0.process(input).await? else { return Ok(None) };
         let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|it| &*it.namespace == namespace);
         let counter = match stanza.kind {
-            kind if kind.is_error() => "refused",
+            kind if kind.is_error() => {
+                static FIRST: Once = Once::new();
+                FIRST.call_once(|| eprintln!("the first refusal: {stanza:?}"));
+                "refused"
+            }
             StanzaType::Presence(_) => "presences",
             StanzaType::Iq(IqType::Get | IqType::Set) => {
                 let payload = if has_payload(ns::DISCO_INFO) { stanzas::own_info() } else { String::new() };

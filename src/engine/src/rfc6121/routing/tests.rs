@@ -35,20 +35,20 @@ const UNMATCHED_JID: &str = "juliet@example.com/chamber";
 /// dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
 const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
-    //                         normal   chat     groupchat  headline
-    (DoesNotExist,   BARE_JID,     [Error,   Error,   Error,     Silence]),
-    (DoesNotExist,   UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasNoResources, BARE_JID,     [Error,   Error,   Error,     Silence]),
-    (HasNoResources, UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority,    BARE_JID,     [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority,    MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasNegativePriority,    UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasOneResource,         BARE_JID,     [All,     All,     Error,     All]),
-    (HasOneResource,         MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasOneResource,         UNMATCHED_JID, [Error,   All,     Error,     Silence]),
-    (HasTwoResources,         BARE_JID,     [All,     All,     Error,     All]),
-    (HasTwoResources,         MATCHING_JID,    [Deliver, Deliver, Deliver,   Deliver]),
-    (HasTwoResources,         UNMATCHED_JID, [Error,   All,     Error,     Silence]),
+    //                                    normal   chat     groupchat  headline
+    (DoesNotExist,        BARE_JID,      [Error,   Error,   Error,     Silence]),
+    (DoesNotExist,        UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasNoResources,      BARE_JID,      [Error,   Error,   Error,     Silence]),
+    (HasNoResources,      UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasNegativePriority, BARE_JID,      [Error,   Error,   Error,     Silence]),
+    (HasNegativePriority, MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
+    (HasNegativePriority, UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
+    (HasOneResource,      BARE_JID,      [All,     All,     Error,     All]),
+    (HasOneResource,      MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
+    (HasOneResource,      UNMATCHED_JID, [Error,   All,     Error,     Silence]),
+    (HasTwoResources,     BARE_JID,      [All,     All,     Error,     All]),
+    (HasTwoResources,     MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
+    (HasTwoResources,     UNMATCHED_JID, [Error,   All,     Error,     Silence]),
 ];
 
 #[test]
