@@ -15,7 +15,7 @@ pub(super) struct FileId {
 const TOKEN_PART_DIGITS: usize = 32;
 
 pub(super) fn format(number: u128) -> String {
-    format!("{number:0DIGITS$x}")
+    format!("{number:0TOKEN_PART_DIGITS$x}")
 }
 
 /// The inverse of [`format()`].
