@@ -62,9 +62,9 @@ pub(super) fn register(registry: &mut Registry) {
     );
     registry.add(
         "cluster.clear-cache",
-        "DELETE /cluster/cache",
+        "POST /cluster/clear-cache",
         Operator,
-        "Clear cache. All routers read offline accounts from the database again.",
+        "Clear cache. Logins cause more database reads until the cache of offline accounts has refilled.",
         clear_cache,
     );
     registry

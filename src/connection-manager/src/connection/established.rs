@@ -68,7 +68,7 @@ impl Established {
         }
         for _ in 0..READS_PER_POLL {
             if let Poll::Ready(Err(_)) = self.output.poll(cx, &mut self.transport, session, &self.shared) {
-                return Poll::Ready(StreamEnd::Lost);
+                return Poll::Ready(self.input.flush_after_write_error(cx, &mut self.transport, session, &self.shared));
             }
             match self.input.poll(cx, &mut self.transport, session, &self.shared) {
                 Poll::Ready(Some(end)) => return Poll::Ready(end),

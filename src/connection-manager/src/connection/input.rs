@@ -124,6 +124,27 @@ impl Input {
         )
     }
 
+    /// Submits the input that the login budget has delayed, because a client may close its socket right after its last stanza.
+    pub(super) fn flush_after_write_error(
+        &mut self,
+        cx: &mut Context<'_>,
+        transport: &mut Transport,
+        session: &Arc<Session>,
+        shared: &Shared,
+    ) -> StreamEnd {
+        const READS_MAX: usize = 16;
+        if self.start.stop_waiting(session) {
+            for _ in 0..READS_MAX {
+                match self.poll(cx, transport, session, shared) {
+                    Poll::Ready(Some(end)) => return end,
+                    Poll::Ready(None) => {}
+                    Poll::Pending => break,
+                }
+            }
+        }
+        StreamEnd::Lost
+    }
+
     fn process(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;

@@ -21,7 +21,7 @@ use crate::uplink::session::Session;
 
 /// For how long after binding a session's requests count as part of its login.
 const LOGIN_PHASE_SECONDS: u32 = 60;
-/// The most start requests that one session has in flight, which is its share of the budget.
+/// The most start requests that one session has in flight. Its further ones queue behind other sessions' requests.
 const IN_FLIGHT_MAX: usize = 4;
 /// After this many stall checks, a request returns its permit even if its session still receives stanzas.
 const STALL_CHECKS_MAX: u8 = 8;
@@ -70,6 +70,16 @@ impl SessionStart {
     /// Whether a request waits. No further event may be submitted meanwhile.
     pub(super) fn is_waiting(&self) -> bool {
         self.requests.as_ref().is_some_and(|requests| requests.waiting.is_some())
+    }
+
+    /// Ends the start phase, and submits a waiting request without a permit. Returns whether any request was waiting or in flight.
+    pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> bool {
+        self.until_s = 0;
+        let Some(requests) = self.requests.take() else { return false };
+        if let Some((event, _)) = requests.waiting {
+            session.submit(event);
+        }
+        true
     }
 
     /// Returns the permits of finished requests, and sends the waiting one when it may. Ready if no request waits.

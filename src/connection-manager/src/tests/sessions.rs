@@ -611,3 +611,27 @@ fn start_requests_over_the_login_budget_keep_their_order_and_survive_a_stall() {
         }
     });
 }
+
+#[test]
+fn stanzas_behind_a_waiting_start_request_survive_the_clients_exit() {
+    run(async {
+        let world = World::start_with_limits(|limits| limits.login_stanzas_per_thread = 0);
+        let mut router = world.router().await;
+        let mut client = world.bound_client(&mut router, 1, "balcony").await;
+        let joins = "<presence to='ball@rooms.example.com/j'/>".repeat(8);
+        client.send(&format!("{joins}<message id='last' to='romeo@example.com'/></stream:stream>")).await;
+        drop(client);
+        let mut delivered = 0;
+        loop {
+            match router.next().await {
+                ToRouter::Inbound { event: Inbound::Stanza(stanza, _), .. } if stanza.id.is_some() => break,
+                ToRouter::Inbound { event: Inbound::Ended(reason), .. } => panic!("the message was dropped: {reason:?}"),
+                // Writing to the closed socket soon fails.
+                _ => {
+                    delivered += 1;
+                    router.deliver(1, 1, delivered, chat("hello")).await;
+                }
+            }
+        }
+    });
+}

@@ -97,9 +97,14 @@ impl Account {
         let bytes = self.roster.as_ref().map_or(0, |roster| roster.bytes)
             + self.keys.bytes()
             + rules.chain(values).sum::<usize>();
-        let has_data = !self.is_known_missing() && (bytes > 0 || self.message_store.is_loaded());
+        let has_data = !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
         ((has_data || self.retain_caches) && !self.is_being_imported)
             .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
+    }
+
+    /// Whether any of the account's data was read from the store.
+    pub fn has_read_store(&self) -> bool {
+        self.exists.is_some() || self.roster.is_some() || self.keys.is_loaded() || self.message_store.is_loaded()
     }
 
     /// Whether modules have cached values without stating their size.
@@ -107,8 +112,9 @@ impl Account {
         self.modules.iter().any(|value| value.bytes.is_none())
     }
 
-    /// Drops the values that modules have cached without stating their size.
+    /// Drops the values that modules have cached without stating their size, and spare capacity.
     pub fn drop_unsized_values(&mut self) {
+        self.message_store.shrink_to_fit();
         self.modules.retain(|value| value.bytes.is_some());
     }
 

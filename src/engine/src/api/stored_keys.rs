@@ -23,6 +23,10 @@ impl StoredKeys {
         self.hashes().as_ref().map(|hashes| hashes.binary_search(&hash(key)).is_ok())
     }
 
+    pub(super) fn is_loaded(&self) -> bool {
+        self.hashes().is_some()
+    }
+
     pub(super) fn insert(&self, key: &str) {
         let mut loaded = self.hashes();
         let Some(hashes) = loaded.as_mut() else { return };

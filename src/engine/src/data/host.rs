@@ -55,7 +55,7 @@ impl DomainFilter {
 }
 
 /// Whether a sender's bare JID or domain equals `party`, a quota key from [`RouteTable::party`].
-pub fn is_of_party(sender: &vesta_xmpp::Jid, party: &str) -> bool {
+pub fn belongs_to_sender(sender: &vesta_xmpp::Jid, party: &str) -> bool {
     sender.bare_str() == party || sender.domain() == party
 }
 

@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaType};
 
 use super::dedup::{DedupHashes, KeyHash};
 use super::entity::Outgoing;
-use super::host::is_of_party;
+use super::host::belongs_to_sender;
 use super::message_store::{MessageStoreState, StoredId};
 use super::time::Timestamp;
 
@@ -177,6 +177,10 @@ impl MessageStoreCache {
         self.loaded.is_some()
     }
 
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.pending.shrink_to_fit();
+    }
+
     pub(crate) fn set_loaded(&mut self, state: &MessageStoreState) {
         self.loaded = Some(LoadedState {
             last_id: state.last,
@@ -234,7 +238,7 @@ impl MessageStoreCache {
         total < quota
             || party().is_some_and(|party| {
                 let senders = self.pending.iter().filter_map(|it| it.from.as_ref());
-                senders.filter(|(from, _)| is_of_party(from, &party)).count() + total < 2 * quota
+                senders.filter(|(from, _)| belongs_to_sender(from, &party)).count() + total < 2 * quota
             })
     }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use vesta_engine::SessionKey;
-use vesta_engine::host::is_of_party;
+use vesta_engine::host::belongs_to_sender;
 
 use super::Delivery;
 use super::mailbox::Mailbox;
@@ -47,7 +47,7 @@ impl Delivery {
         self.read(key, |mailbox| {
             mailbox.slow_reader.is_some()
                 && !mailbox.is_detached
-                && mailbox.outbox.is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| is_of_party(it, party)))
+                && mailbox.outbox.is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| belongs_to_sender(it, party)))
         })
     }
 

@@ -34,13 +34,13 @@ impl OfflineCache {
         Some(account)
     }
 
-    /// Adds an account as the most recently used one. Returns `false` if it has nothing to cache.
-    pub(super) fn insert(&mut self, mut account: Box<Account>) -> bool {
-        let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_BYTES) else { return false };
+    /// Adds an account as the most recently used one, unless it has nothing to cache.
+    pub(super) fn insert(&mut self, mut account: Box<Account>) {
+        let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_BYTES) else { return };
         // An account that cannot fit must not evict all others.
         if bytes > self.bytes_max {
             CACHE.evictions.inc();
-            return true;
+            return;
         }
         match account.is_worth_keeping() && account.has_unsized_values() {
             true => self.keep_unsized_values(account.jid.clone()),
@@ -49,7 +49,6 @@ impl OfflineCache {
         self.bytes += bytes;
         self.accounts.insert(account.jid.clone(), (account, bytes));
         self.evict_excess();
-        true
     }
 
     fn keep_unsized_values(&mut self, jid: BareJid) {
@@ -116,7 +115,7 @@ mod tests {
     #[test]
     fn account_without_data_is_not_cached() {
         let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
-        assert!(!cache.insert(account("nobody", 0)));
+        cache.insert(account("nobody", 0));
         assert_eq!(cache.bytes, 0);
     }
 

@@ -15,7 +15,7 @@ use std::task::{Context, Poll, Waker};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vesta_engine::Account;
-use vesta_engine::host::is_of_party;
+use vesta_engine::host::belongs_to_sender;
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
@@ -228,10 +228,9 @@ impl Inner {
     fn move_to_offline_cache(&mut self, jid: &BareJid) {
         if let Some(AccountQueue { account: Some(account), is_stale: false, is_cache_miss, .. }) =
             self.slots.remove(jid)
-            && self.offline.insert(account)
-            && is_cache_miss
         {
-            CACHE.misses.inc();
+            CACHE.misses.inc_by((is_cache_miss && account.has_read_store()).into());
+            self.offline.insert(account);
         }
     }
 }
@@ -260,7 +259,7 @@ impl AccountQueue {
     /// events count as one party.
     fn has_capacity_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&Work| match (work.sender(), &party) {
-            (Some(sender), Some(party)) => is_of_party(sender, party),
+            (Some(sender), Some(party)) => belongs_to_sender(sender, party),
             (sender, party) => sender.is_none() && party.is_none(),
         };
         self.queued.iter().filter(is_own).count() + self.queued.len() < 2 * QUEUED_MAX
