@@ -9,12 +9,12 @@ use tokio::process::Command;
 
 use crate::deployment::{Access, Certificate, DOMAIN};
 
-const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
+const CHART_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
 /// How long Kubernetes may take for one change.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs a shell command, and returns its output or its error output.
-async fn shell(line: &str) -> Result<String, String> {
+async fn run_shell(line: &str) -> Result<String, String> {
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", line])
         .kill_on_drop(true)
@@ -36,7 +36,7 @@ pub async fn start_postgres() -> String {
          echo 'host all all 10.251.0.0/16 trust' >>$VESTA_POSTGRES_DIR/data/pg_hba.conf
          psql -Atqc 'SELECT pg_reload_conf()' $url >/dev/null; echo $url"
     );
-    shell(&start).await.expect("PostgreSQL starts")
+    run_shell(&start).await.expect("PostgreSQL starts")
 }
 
 /// A release named `vesta`, in a namespace of its own that enforces the `restricted` Pod Security Standard.
@@ -52,7 +52,7 @@ impl Release {
     }
 
     async fn run(&self, program: &str, arguments: &str) -> String {
-        match shell(&format!("{program} --namespace {} {arguments}", self.0)).await {
+        match run_shell(&format!("{program} --namespace {} {arguments}", self.0)).await {
             Ok(output) => output,
             Err(error) => self.fail(&format!("{program} {arguments}: {error}")).await,
         }
@@ -63,7 +63,7 @@ impl Release {
             "kubectl -n {0} get pods -o wide; kubectl -n {0} logs -l app.kubernetes.io/name=vesta --prefix --tail 15",
             self.0
         );
-        panic!("{description}\n{}", shell(&describe).await.unwrap_or_else(|error| error))
+        panic!("{description}\n{}", run_shell(&describe).await.unwrap_or_else(|error| error))
     }
 
     /// Runs `kubectl` in the namespace. `arguments` are shell syntax.
@@ -79,12 +79,12 @@ impl Release {
     /// Installs the chart with values in the syntax of `--set`, and waits until it is ready.
     pub async fn install(&self, values: &str) {
         let image = "image.repository=localhost/vesta,image.tag=first";
-        self.helm(&format!("install vesta {CHART} --wait --timeout 5m --set domain={DOMAIN},{image},{values}")).await;
+        self.helm(&format!("install vesta {CHART_PATH} --wait --timeout 5m --set domain={DOMAIN},{image},{values}")).await;
     }
 
     /// Changes values, and waits until the workloads are rolled out.
     pub async fn upgrade(&self, values: &str) {
-        self.helm(&format!("upgrade vesta {CHART} --reuse-values --set {values}")).await;
+        self.helm(&format!("upgrade vesta {CHART_PATH} --reuse-values --set {values}")).await;
         self.wait_for_rollout().await;
     }
 
@@ -100,7 +100,7 @@ impl Release {
                 tokio::time::sleep(Duration::from_secs(2)).await;
             }
         };
-        if tokio::time::timeout(TIMEOUT, wait).await.is_err() {
+        if tokio::time::timeout(CHANGE_TIMEOUT, wait).await.is_err() {
             self.fail(&format!("timed out waiting for {description}")).await;
         }
     }
@@ -117,7 +117,7 @@ impl Release {
     /// The cluster's status as router 0 reports it, or null if the command fails.
     pub async fn status(&self) -> Value {
         let status =
-            shell(&format!("kubectl -n {} exec vesta-router-0 -- vesta ctl cluster status --json", self.0)).await;
+            run_shell(&format!("kubectl -n {} exec vesta-router-0 -- vesta ctl cluster status --json", self.0)).await;
         status.ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 

@@ -88,7 +88,7 @@ impl Network {
         let number = u8::try_from(self.hosts.len() + 1).expect("a small network");
         let host = Host { name: name.to_owned(), address: Ipv4Addr::new(10, 0, 0, number) };
         run(Command::new("sh").args(["-ec", HOST_SCRIPT, "sh", name, &host.address.to_string()]), "");
-        host.nft(NFTABLES_RULES);
+        host.run_nft(NFTABLES_RULES);
         self.hosts.push(host.clone());
         host
     }
@@ -122,7 +122,7 @@ impl Network {
 
     /// Drops all packets from `sender` to `receiver`. The other direction still works.
     pub fn block_one_way(&self, sender: &Host, receiver: &Host) {
-        receiver.nft(&format!("add element inet faults silenced {{ {} }}", sender.address));
+        receiver.run_nft(&format!("add element inet faults silenced {{ {} }}", sender.address));
     }
 
     /// Injects packet loss at every host.
@@ -131,19 +131,19 @@ impl Network {
             Loss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
             Loss::LargerThan(bytes) => format!("meta length > {bytes}"),
         };
-        self.hosts.iter().for_each(|host| host.nft(&format!("add rule inet faults weather {condition} counter drop")));
+        self.hosts.iter().for_each(|host| host.run_nft(&format!("add rule inet faults weather {condition} counter drop")));
     }
 
     /// Limits every link to 1 Mbit/s. Excess packets are queued for up to 0.4 seconds.
     pub fn limit_bandwidth(&self) {
-        const TOKEN_BUCKET: [&str; 8] = ["root", "tbf", "rate", "1mbit", "burst", "4kb", "latency", "400ms"];
-        self.hosts.iter().for_each(|host| drop(host.qdisc("add", &TOKEN_BUCKET)));
+        const TOKEN_BUCKET_ARGUMENTS: [&str; 8] = ["root", "tbf", "rate", "1mbit", "burst", "4kb", "latency", "400ms"];
+        self.hosts.iter().for_each(|host| drop(host.run_tc_qdisc("add", &TOKEN_BUCKET_ARGUMENTS)));
     }
 
     /// The number of packets that the bandwidth limit has delayed.
     pub fn delayed_packets(&self) -> u64 {
         let delayed = |host: &Host| {
-            let output = host.qdisc("show", &[]);
+            let output = host.run_tc_qdisc("show", &[]);
             let (_, rest) = output.split_once("overlimits ")?;
             rest.split_whitespace().next()?.parse::<u64>().ok()
         };
@@ -153,10 +153,10 @@ impl Network {
     /// Removes all faults and resets [`Network::dropped_packets`].
     pub fn heal(&self) {
         for host in &self.hosts {
-            if host.qdisc("show", &[]).contains("tbf") {
-                host.qdisc("del", &["root"]);
+            if host.run_tc_qdisc("show", &[]).contains("tbf") {
+                host.run_tc_qdisc("del", &["root"]);
             }
-            host.nft(&format!("delete table inet faults\n{NFTABLES_RULES}"));
+            host.run_nft(&format!("delete table inet faults\n{NFTABLES_RULES}"));
         }
     }
 
@@ -174,12 +174,12 @@ impl Host {
         command
     }
 
-    fn nft(&self, input: &str) {
+    fn run_nft(&self, input: &str) {
         run(self.command("nft").args(["-f", "-"]), input);
     }
 
     /// Runs a `tc qdisc` command on the host's interface and returns its output.
-    fn qdisc(&self, action: &str, arguments: &[&str]) -> String {
+    fn run_tc_qdisc(&self, action: &str, arguments: &[&str]) -> String {
         run(self.command("tc").args(["-s", "qdisc", action, "dev", "wire"]).args(arguments), "")
     }
 

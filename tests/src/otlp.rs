@@ -25,13 +25,13 @@ pub struct Receiver {
     pub http: SocketAddr,
     /// The address that accepts spans over gRPC.
     pub grpc: SocketAddr,
-    store: Store,
+    store: TelemetryStore,
     _tasks: JoinSet<()>,
 }
 
 /// The telemetry that a receiver has recorded.
 #[derive(Default)]
-pub struct Received {
+pub struct ReceivedTelemetry {
     /// All spans.
     pub spans: Vec<Span>,
     /// For each HTTP path, the last request's headers and resource attributes.
@@ -56,16 +56,16 @@ pub struct Span {
 }
 
 #[derive(Clone, Default)]
-struct Store(Arc<Mutex<Received>>);
+struct TelemetryStore(Arc<Mutex<ReceivedTelemetry>>);
 
 impl Receiver {
     /// Starts a receiver on free loopback ports.
     pub async fn start() -> Self {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (http_listener, grpc_listener, store, mut tasks) =
-            (bind().await, bind().await, Store::default(), JoinSet::new());
+            (bind().await, bind().await, TelemetryStore::default(), JoinSet::new());
         let [http, grpc] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
-        let routes = axum::Router::new().fallback(post).with_state(store.clone());
+        let routes = axum::Router::new().fallback(handle_http_export).with_state(store.clone());
         tasks.spawn(async { axum::serve(http_listener, routes).await.expect("the receiver runs") });
         let server = Server::builder().add_service(TraceServiceServer::new(store.clone()));
         tasks.spawn(async {
@@ -75,22 +75,22 @@ impl Receiver {
     }
 
     /// The telemetry recorded so far.
-    pub fn received(&self) -> MutexGuard<'_, Received> {
+    pub fn received(&self) -> MutexGuard<'_, ReceivedTelemetry> {
         self.store.lock()
     }
 }
 
-impl Store {
-    fn lock(&self) -> MutexGuard<'_, Received> {
+impl TelemetryStore {
+    fn lock(&self) -> MutexGuard<'_, ReceivedTelemetry> {
         self.0.lock().expect("no holder has panicked")
     }
 
     fn add_spans(&self, request: ExportTraceServiceRequest) {
         for group in request.resource_spans {
-            let node = &attributes(&group.resource.unwrap_or_default().attributes)["service.instance.id"];
+            let node = &attributes_to_map(&group.resource.unwrap_or_default().attributes)["service.instance.id"];
             self.lock().spans.extend(group.scope_spans.into_iter().flat_map(|scope| scope.spans).map(|span| Span {
                 node: node.clone(),
-                attributes: attributes(&span.attributes),
+                attributes: attributes_to_map(&span.attributes),
                 name: span.name,
                 trace: span.trace_id,
                 id: span.span_id,
@@ -101,7 +101,7 @@ impl Store {
 }
 
 #[tonic::async_trait]
-impl TraceService for Store {
+impl TraceService for TelemetryStore {
     async fn export(
         &self,
         request: tonic::Request<ExportTraceServiceRequest>,
@@ -111,7 +111,7 @@ impl TraceService for Store {
     }
 }
 
-async fn post(State(store): State<Store>, uri: Uri, headers: HeaderMap, body: Bytes) {
+async fn handle_http_export(State(store): State<TelemetryStore>, uri: Uri, headers: HeaderMap, body: Bytes) {
     let mut bytes = body.to_vec();
     if headers.contains_key("content-encoding") {
         bytes.clear();
@@ -128,10 +128,10 @@ async fn post(State(store): State<Store>, uri: Uri, headers: HeaderMap, body: By
             request.resource_spans[0].resource.clone()
         }
     };
-    store.lock().requests.insert(uri.path().into(), (headers, attributes(&resource.unwrap_or_default().attributes)));
+    store.lock().requests.insert(uri.path().into(), (headers, attributes_to_map(&resource.unwrap_or_default().attributes)));
 }
 
-fn attributes(pairs: &[KeyValue]) -> BTreeMap<String, String> {
+fn attributes_to_map(pairs: &[KeyValue]) -> BTreeMap<String, String> {
     let text = |pair: &KeyValue| match pair.value.as_ref().and_then(|it| it.value.as_ref()) {
         Some(Value::StringValue(text)) => text.clone(),
         other => format!("{other:?}"),

@@ -25,10 +25,10 @@ pub async fn create_database() -> String {
         _ => run_script(&["start"], None).await,
     });
     let name = format!("e2e_{}_{}", std::process::id(), NEXT_DATABASE_NUMBER.fetch_add(1, Ordering::Relaxed));
-    create(server.await, &name).await
+    create_database_on(server.await, &name).await
 }
 
-async fn create(server: &str, name: &str) -> String {
+async fn create_database_on(server: &str, name: &str) -> String {
     let (base, _) = server.rsplit_once('/').expect("a URL with a database");
     let output = Command::new("psql")
         // A server that outlives a run may still have this database from an earlier process with the same id.
@@ -126,7 +126,7 @@ impl Server {
     }
 
     async fn launch(self) -> (Self, String) {
-        let url = create(&run_script(&["start"], Some(&self)).await, "vesta_e2e").await;
+        let url = create_database_on(&run_script(&["start"], Some(&self)).await, "vesta_e2e").await;
         (self, url)
     }
 
@@ -191,7 +191,7 @@ impl Server {
     /// The write is acknowledged.
     pub async fn assert_commit_blocks(&self) {
         let url = run_script(&["url"], Some(self)).await;
-        let mut write = psql(&url, "CREATE TABLE lost ()");
+        let mut write = spawn_psql(&url, "CREATE TABLE lost ()");
         crate::until("a commit to wait for a standby", async || {
             assert!(matches!(write.try_wait(), Ok(None)), "a server without its standby has acknowledged a commit");
             let waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
@@ -208,7 +208,7 @@ impl Server {
     pub async fn disable_synchronous_standby(url: &str) {
         let (_, name) = url.rsplit_once('/').expect("a URL with a database");
         let sql = format!("ALTER DATABASE {name} SET synchronous_commit = local");
-        let status = psql(url, &sql).wait().await.expect("the child process can be awaited");
+        let status = spawn_psql(url, &sql).wait().await.expect("the child process can be awaited");
         assert!(status.success(), "{sql} is refused");
     }
 
@@ -217,7 +217,7 @@ impl Server {
     /// # Panics
     /// `psql` cannot be started.
     pub fn block_writes(url: &str) -> Child {
-        psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
+        spawn_psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
     }
 
     /// Suspends the PostgreSQL backend of a router's writer on the database at `url`, until the result is dropped. All other writers are
@@ -228,7 +228,7 @@ impl Server {
     pub async fn suspend_writer(url: &str) -> SuspendedProcess {
         // A backend that waits for a table lock holds none of the short-lived locks that every backend needs. Suspending any other backend
         // might stall all of PostgreSQL.
-        let _lock = psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
+        let _lock = spawn_psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
         let blocked_backend_query =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";
         let process = crate::until("a router to write to the database", async || {
@@ -296,7 +296,7 @@ pub async fn execute(url: &str, sql: &str) -> String {
 }
 
 /// Runs SQL statements in a background `psql` process, which is killed on drop.
-fn psql(url: &str, sql: &str) -> Child {
+fn spawn_psql(url: &str, sql: &str) -> Child {
     let psql = Command::new("psql").args(["--quiet", "--no-psqlrc", "-c", sql, url]).kill_on_drop(true).spawn();
     psql.expect("psql is installed (Debian: postgresql-client)")
 }

@@ -33,7 +33,7 @@ pub struct Process {
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The number of log lines that a failed test prints.
-const TAIL_LINES: usize = 60;
+const LOG_TAIL_LINES: usize = 60;
 
 /// The path of the `vesta` binary: `VESTA_TEST_BINARY` if set, otherwise next to the tests.
 ///
@@ -60,7 +60,7 @@ pub fn system_program(name: &str) -> PathBuf {
 }
 
 /// A command that inherits none of the server's settings from the environment.
-fn command(program: &Path, arguments: &[&str], options: &ProcessOptions) -> Command {
+fn build_command(program: &Path, arguments: &[&str], options: &ProcessOptions) -> Command {
     let mut command = match &options.host {
         Some(host) => Command::from(host.command(program.to_str().expect("a plain path"))),
         None => Command::new(program),
@@ -91,7 +91,7 @@ impl Process {
     pub fn start_program(name: &str, program: &Path, arguments: &[&str], log: &Path, options: &ProcessOptions) -> Self {
         let file = File::options().create(true).append(true).open(log).expect("a log file");
         let stderr_file = file.try_clone().expect("a second handle");
-        let mut command = command(program, arguments, options);
+        let mut command = build_command(program, arguments, options);
         let child = command.stdin(Stdio::null()).stdout(file).stderr(stderr_file).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name} can't be started: {error}"));
         Self { name: name.to_owned(), child, log: log.to_owned() }
@@ -169,7 +169,7 @@ impl Process {
     /// # Panics
     /// There is no `/proc`, or the process has ended.
     pub fn resident_bytes(&self) -> u64 {
-        self.memory_field("VmRSS")
+        self.read_memory_bytes("VmRSS")
     }
 
     /// Anonymous resident memory in bytes, which excludes file-backed pages.
@@ -177,10 +177,10 @@ impl Process {
     /// # Panics
     /// There is no `/proc`, or the process has ended.
     pub fn anonymous_bytes(&self) -> u64 {
-        self.memory_field("RssAnon")
+        self.read_memory_bytes("RssAnon")
     }
 
-    fn memory_field(&self, kind: &str) -> u64 {
+    fn read_memory_bytes(&self, kind: &str) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.id())).expect("the process runs");
         let line = status.lines().find_map(|line| line.strip_prefix(kind)?.strip_prefix(':'));
         let kibibytes: u64 = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok()).expect("a number");
@@ -193,7 +193,7 @@ impl Drop for Process {
         if std::thread::panicking() {
             let log = self.log();
             let lines: Vec<_> = log.lines().collect();
-            let tail = &lines[lines.len().saturating_sub(TAIL_LINES)..];
+            let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
             eprintln!("--- the end of the log of {} ---\n{}", self.name, tail.join("\n"));
         }
         // Wait for the process to exit: its directory is removed next, and it may still write there.
@@ -242,7 +242,7 @@ pub async fn vesta(arguments: &[&str], input: &str) -> Output {
 /// # Panics
 /// The process cannot be started or does not exit.
 pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
-    let mut command = command(&binary(), arguments, &ProcessOptions::default());
+    let mut command = build_command(&binary(), arguments, &ProcessOptions::default());
     command.envs(variables.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
@@ -264,7 +264,7 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
 /// # Panics
 /// The program cannot be started or exits with an error.
 pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> String {
-    let output = command(program.as_ref(), arguments, &ProcessOptions::default()).stdin(Stdio::null()).output().await;
+    let output = build_command(program.as_ref(), arguments, &ProcessOptions::default()).stdin(Stdio::null()).output().await;
     let output = output.unwrap_or_else(|error| panic!("cannot start {}: {error}", program.as_ref().display()));
     assert!(
         output.status.success(),

@@ -50,7 +50,7 @@ impl Prometheus {
     }
 
     /// Calls the HTTP API and returns the response's `data` field. The call must succeed.
-    pub async fn api(&self, endpoint: &str, query: &str) -> Value {
+    pub async fn call_api(&self, endpoint: &str, query: &str) -> Value {
         let url =
             url::Url::parse_with_params(&format!("http://{}/api/v1/{endpoint}", self.address), [("query", query)]);
         let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).build().expect("a client");
@@ -61,15 +61,15 @@ impl Prometheus {
     }
 
     /// The values of a query's series. The query must be valid.
-    pub async fn values(&self, query: &str) -> Vec<f64> {
-        let data = self.api("query", query).await;
+    pub async fn query_values(&self, query: &str) -> Vec<f64> {
+        let data = self.call_api("query", query).await;
         let series = data["result"].as_array().expect("a vector");
         series.iter().map(|it| it["value"][1].as_str().and_then(|it| it.parse().ok()).expect("a number")).collect()
     }
 
     /// The name and expression of every alert.
-    pub async fn alerts(&self) -> Vec<(String, String)> {
-        let data = self.api("rules", "").await;
+    pub async fn alert_rules(&self) -> Vec<(String, String)> {
+        let data = self.call_api("rules", "").await;
         let text = |rule: &Value, key| rule[key].as_str().expect("text").to_owned();
         data["groups"][0]["rules"]
             .as_array()

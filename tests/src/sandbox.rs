@@ -35,7 +35,7 @@ pub fn run(test: impl Future<Output = ()>) {
         assert_namespaces_available().await;
         let _permit = deployment::acquire_cluster_permit().await;
         let test_binary = std::env::current_exe().expect("a test runs from a file");
-        let mut command = unshare(test_binary.to_str().expect("a plain path"));
+        let mut command = unshare_command(test_binary.to_str().expect("a plain path"));
         command.args([name, "--exact", "--include-ignored", "--nocapture"]).env(SANDBOX_VARIABLE, "1");
         let mut child = command.stdout(Stdio::piped()).spawn().expect("unshare has run before");
         let mut lines = BufReader::new(child.stdout.take().expect("the stream is piped")).lines();
@@ -49,7 +49,7 @@ pub fn run(test: impl Future<Output = ()>) {
 
 /// Panics unless namespaces and nftables are available, because a test that cannot run must not pass.
 async fn assert_namespaces_available() {
-    let output = unshare("nft").args(["list", "ruleset"]).output().await;
+    let output = unshare_command("nft").args(["list", "ruleset"]).output().await;
     let output = output.expect("unshare and, without root, sudo are installed");
     let [stdout, errors] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
     assert!(
@@ -59,7 +59,7 @@ async fn assert_namespaces_available() {
     );
 }
 
-fn unshare(program: &str) -> Command {
+fn unshare_command(program: &str) -> Command {
     let mut command = match is_root() {
         true => Command::new("unshare"),
         false => {

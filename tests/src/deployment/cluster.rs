@@ -15,10 +15,10 @@ use crate::process::{Process, ProcessOptions, vesta};
 use crate::{http, postgres, until};
 
 /// The initial and the maximum number of connection managers.
-const MANAGERS: usize = 2;
+const INITIAL_MANAGERS: usize = 2;
 const MANAGERS_MAX: usize = 6;
 /// The number of session routers: the minimum that tolerates one failure.
-const ROUTERS: usize = 3;
+const INITIAL_ROUTERS: usize = 3;
 /// The port that routers listen on when each has its own host.
 pub const INTERNAL_PORT: u16 = 5280;
 /// The number of shards. It is below the default, because a debug build is slow to elect leaders for many Raft groups.
@@ -87,7 +87,7 @@ impl Cluster {
     /// # Panics
     /// The cluster does not become ready.
     pub async fn start_on_database(options: &Options, database: &str) -> Self {
-        Self::start_with_routers(ROUTERS, options, database).await
+        Self::start_with_routers(INITIAL_ROUTERS, options, database).await
     }
 
     /// Starts a cluster with `routers` routers.
@@ -105,7 +105,7 @@ impl Cluster {
     pub async fn start_on_network(network: &mut Network, options: &Options, database: &str) -> Self {
         let process_options =
             |name: &str| ProcessOptions { host: Some(network.add_host(name)), ..ProcessOptions::default() };
-        Self::start_with_process_options(ROUTERS, options, database, process_options).await
+        Self::start_with_process_options(INITIAL_ROUTERS, options, database, process_options).await
     }
 
     /// Starts a cluster with `routers` routers on `database`. `process_options` gives each node's host, environment and binary, by node
@@ -147,15 +147,15 @@ impl Cluster {
         let mut managers = Vec::new();
         for number in 0..MANAGERS_MAX {
             let process_options =
-                if number < MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
+                if number < INITIAL_MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
             factory
                 .client_addresses
                 .push((free_address(process_options.host.as_ref()), free_address(process_options.host.as_ref())));
-            if number < MANAGERS {
+            if number < INITIAL_MANAGERS {
                 managers.push(factory.start_manager(number, process_options).await);
             }
         }
-        let (starttls, direct_tls) = factory.client_addresses[..MANAGERS].iter().copied().unzip();
+        let (starttls, direct_tls) = factory.client_addresses[..INITIAL_MANAGERS].iter().copied().unzip();
         let admin_data_directory = routers[0].data_directory();
         let access = Access { starttls, direct_tls, certificate, admin_data_directory };
         let mut cluster = Self { managers, routers, access, certificates, factory, directory, _permit: permit };
@@ -250,7 +250,7 @@ impl Cluster {
         let mut led = 0;
         for (number, node) in self.routers.iter().enumerate() {
             if number != router {
-                led += node.led_shards().await.unwrap_or(0);
+                led += node.led_shard_count().await.unwrap_or(0);
             }
         }
         led >= SHARDS
@@ -286,7 +286,7 @@ impl Node {
     }
 
     /// The number of shards that this router leads, according to its metrics.
-    pub async fn led_shards(&self) -> Option<i64> {
+    pub async fn led_shard_count(&self) -> Option<i64> {
         http::metric(self.http, "vesta_router_led_shards").await
     }
 
@@ -363,7 +363,7 @@ impl NodeFactory {
 
     async fn start_manager(&self, number: usize, process_options: ProcessOptions) -> Node {
         let (starttls, direct_tls) = self.client_addresses[number];
-        let clients = settings::clients(starttls, direct_tls);
+        let clients = settings::client_listener_table(starttls, direct_tls);
         let extra = settings::table([("clients", clients)]);
         let name = manager_name(number);
         self.start_node("connection-manager", name, process_options, Table::new(), extra).await
@@ -381,9 +381,9 @@ impl NodeFactory {
         let http = free_address(process_options.host.as_ref());
         let join = self.join_addresses.iter().map(|address| Value::String(address.to_string()));
         cluster.insert("join".into(), Value::Array(join.collect()));
-        cluster.insert("authority".into(), settings::path(&self.certificates.ca_certificate()));
-        cluster.insert("certificate".into(), settings::path(&self.certificates.certificate(&name)));
-        cluster.insert("key".into(), settings::path(&self.certificates.key(&name)));
+        cluster.insert("authority".into(), settings::path_to_toml(&self.certificates.ca_certificate()));
+        cluster.insert("certificate".into(), settings::path_to_toml(&self.certificates.certificate(&name)));
+        cluster.insert("key".into(), settings::path_to_toml(&self.certificates.key(&name)));
         let mut file = self.options.common_settings(&name, &self.certificate, http);
         // A cluster's processes share the test machine's cores, and extra threads only wake each other.
         file.insert("threads".into(), 1.into());

@@ -41,8 +41,8 @@ impl Options {
         let hosts = hosts.map(|domain| {
             table([
                 ("domain", domain.into()),
-                ("certificate", path(&certificate.certificate)),
-                ("key", path(&certificate.key)),
+                ("certificate", path_to_toml(&certificate.certificate)),
+                ("key", path_to_toml(&certificate.key)),
             ])
         });
         let hosts: Vec<Value> = hosts.map(Value::Table).collect();
@@ -85,7 +85,7 @@ impl Options {
 }
 
 /// The `clients` table with the listening addresses.
-pub(super) fn clients(starttls: SocketAddr, direct_tls: SocketAddr) -> Value {
+pub(super) fn client_listener_table(starttls: SocketAddr, direct_tls: SocketAddr) -> Value {
     let addresses = |address: SocketAddr| Value::Array(vec![address.to_string().into()]);
     // Keep the drain short: clients do not disconnect by themselves when a test stops a server.
     let drain = Value::from("2 s");
@@ -98,7 +98,7 @@ pub(super) fn table<const N: usize>(entries: [(&str, Value); N]) -> Table {
 }
 
 /// Converts a path to a TOML value.
-pub(super) fn path(path: &Path) -> Value {
+pub(super) fn path_to_toml(path: &Path) -> Value {
     path.to_str().expect("a plain path").into()
 }
 

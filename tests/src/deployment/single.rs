@@ -36,7 +36,7 @@ impl Single {
         let certificate = Certificate::generate(directory.path());
         let (starttls, direct_tls, http) = (free_address(None), free_address(None), free_address(None));
         let mut file = options.common_settings("single", &certificate, http);
-        file.insert("clients".into(), settings::clients(starttls, direct_tls));
+        file.insert("clients".into(), settings::client_listener_table(starttls, direct_tls));
         options.write(file, &config_path(directory.path()));
         options.restore_data(&data_directory(directory.path()));
         let process = launch(directory.path());

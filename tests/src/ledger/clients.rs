@@ -36,11 +36,11 @@ const RESOURCE: &str = "ledger";
 /// How many archives are read at the same time.
 const CONCURRENT_ARCHIVE_READS: usize = 4;
 /// One in this many archives is read in both directions.
-const REVERSE_READ_EVERY: u32 = 4;
+const ACCOUNTS_PER_REVERSE_READ: u32 = 4;
 /// One in this many messages goes to an offline account.
-const OFFLINE_RECIPIENT_EVERY: usize = 5;
+const OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE: usize = 5;
 /// While a client is stalled (not reading), one in this many messages goes to a recipient other than that client.
-const OTHER_RECIPIENT_EVERY: usize = 4;
+const OTHER_RECIPIENT_EVERY_NTH_MESSAGE: usize = 4;
 /// The value of `stalled_account` while no client is stalled. No offline account has this number.
 const NO_ACCOUNT: u32 = 0;
 
@@ -81,11 +81,11 @@ struct Member {
 struct EventRecord {
     events: Mutex<Vec<history::Event>>,
     /// Messages that the server has acknowledged.
-    acked: AtomicUsize,
+    acked_count: AtomicUsize,
     /// Messages that the client library has accepted for sending.
-    submitted: AtomicUsize,
-    received: AtomicUsize,
-    bounced: AtomicUsize,
+    submitted_count: AtomicUsize,
+    received_count: AtomicUsize,
+    bounced_count: AtomicUsize,
     disconnections: AtomicUsize,
     new_sessions: AtomicUsize,
     /// Whether its contact's available presence has arrived.
@@ -219,13 +219,13 @@ impl Clients {
     }
 
     /// How many messages the server has acknowledged.
-    pub fn acked(&self) -> usize {
-        self.sum(|record| &record.acked)
+    pub fn acked_count(&self) -> usize {
+        self.sum_counter(|record| &record.acked_count)
     }
 
     /// How many messages the client library has accepted for sending.
-    pub fn submitted(&self) -> usize {
-        self.sum(|record| &record.submitted)
+    pub fn submitted_count(&self) -> usize {
+        self.sum_counter(|record| &record.submitted_count)
     }
 
     /// How many clients are online and sending.
@@ -235,12 +235,12 @@ impl Clients {
 
     /// How many connections were lost.
     pub fn disconnections(&self) -> usize {
-        self.sum(|record| &record.disconnections)
+        self.sum_counter(|record| &record.disconnections)
     }
 
     /// How many times a client bound a new session instead of resuming.
     pub fn new_sessions(&self) -> usize {
-        self.sum(|record| &record.new_sessions)
+        self.sum_counter(|record| &record.new_sessions)
     }
 
     /// The end-to-end latency of each message that has arrived since the last call.
@@ -261,7 +261,7 @@ impl Clients {
         slowest
     }
 
-    fn sum(&self, counter: impl Fn(&EventRecord) -> &AtomicUsize) -> usize {
+    fn sum_counter(&self, counter: impl Fn(&EventRecord) -> &AtomicUsize) -> usize {
         self.members.iter().map(|member| counter(&member.record).load(Ordering::Relaxed)).sum()
     }
 
@@ -270,7 +270,7 @@ impl Clients {
     /// # Panics
     /// A client makes no progress.
     pub async fn wait_for_progress(&self, messages: usize) {
-        let acked = |member: &Member| member.record.acked.load(Ordering::Relaxed);
+        let acked = |member: &Member| member.record.acked_count.load(Ordering::Relaxed);
         let before: Vec<_> = self.members.iter().map(acked).collect();
         let all_before: usize = before.iter().sum();
         let stuck_members = || {
@@ -278,12 +278,12 @@ impl Clients {
             members.filter(|(it, before)| acked(it) <= **before).map(|(it, _)| it.number).collect::<Vec<_>>()
         };
         let progress = async {
-            while !stuck_members().is_empty() || self.acked() < all_before + messages {
+            while !stuck_members().is_empty() || self.acked_count() < all_before + messages {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
         if tokio::time::timeout(WAIT_TIMEOUT, progress).await.is_err() {
-            panic!("members {:?} made no progress; {} messages were acked", stuck_members(), self.acked() - all_before);
+            panic!("members {:?} made no progress; {} messages were acked", stuck_members(), self.acked_count() - all_before);
         }
     }
 
@@ -293,17 +293,17 @@ impl Clients {
     /// A message is never acknowledged.
     pub async fn stop_and_drain(&mut self) {
         self.stop.cancel();
-        until("all sent messages to be acked", async || (self.acked() >= self.submitted()).then_some(())).await;
+        until("all sent messages to be acked", async || (self.acked_count() >= self.submitted_count()).then_some(())).await;
         // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
         // other senders were handled before they were acknowledged.
         for member in &self.members {
-            let before = member.record.received.load(Ordering::Relaxed);
+            let before = member.record.received_count.load(Ordering::Relaxed);
             let own_jid = account(member.number);
             let test_message = TestMessage { from: member.number, to: member.number, sequence: 1 };
             member.record.add(history::Event::Sent(test_message));
-            member.client.send(message(own_jid.into(), test_message, &self.run_id)).await.expect("there is a session");
+            member.client.send(build_chat_message(own_jid.into(), test_message, &self.run_id)).await.expect("there is a session");
             until("a message to oneself to come back", async || {
-                (member.record.received.load(Ordering::Relaxed) > before).then_some(())
+                (member.record.received_count.load(Ordering::Relaxed) > before).then_some(())
             })
             .await;
         }
@@ -372,7 +372,7 @@ impl Clients {
             .expect("the server accepts the client");
         client.set_available().await.expect("there is a session");
         let last = TestMessage { from: number, to: number, sequence: 1 };
-        client.send(message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
+        client.send(build_chat_message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
         let mut seen = vec![history::Event::Sent(last)];
         expected.insert(last);
         let reading = async {
@@ -404,7 +404,7 @@ async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<Archive
         rows.push(ArchivedMessage { id: archived.id, test_message });
     }
     let mut backwards = None;
-    if number.is_multiple_of(REVERSE_READ_EVERY) {
+    if number.is_multiple_of(ACCOUNTS_PER_REVERSE_READ) {
         let ids = backwards.insert(Vec::new());
         let mut pager = client.archive().page_size(33).backwards(None);
         while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
@@ -428,12 +428,12 @@ impl Recipients {
     /// JID, and half to its full JID.
     fn recipient(&self, message_number: usize) -> (u32, Jid) {
         let stalled_account = self.stalled_account.load(Ordering::Relaxed);
-        if stalled_account != NO_ACCOUNT && !message_number.is_multiple_of(OTHER_RECIPIENT_EVERY) {
+        if stalled_account != NO_ACCOUNT && !message_number.is_multiple_of(OTHER_RECIPIENT_EVERY_NTH_MESSAGE) {
             return (stalled_account, account(stalled_account).into());
         }
-        if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY) && self.workload.offline_accounts > 0 {
+        if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) && self.workload.offline_accounts > 0 {
             let offline = self.workload.pairs * 2
-                + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY) as u32) % self.workload.offline_accounts;
+                + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) as u32) % self.workload.offline_accounts;
             return (offline, account(offline).into());
         }
         let contact = self.sender ^ 1;
@@ -445,7 +445,7 @@ impl Recipients {
     }
 }
 
-fn message(to: Jid, test_message: TestMessage, run_id: &str) -> Envelope {
+fn build_chat_message(to: Jid, test_message: TestMessage, run_id: &str) -> Envelope {
     let mut message = stanza::message(MessageType::Chat, to, &test_message.text(run_id));
     message.id = Some(test_message.id().into());
     message
@@ -483,14 +483,14 @@ async fn send_messages(
                 () = stop.cancelled() => return,
             }
             latencies.record_send(test_message);
-            match client.send(message(address.clone(), test_message, &run_id)).await {
+            match client.send(build_chat_message(address.clone(), test_message, &run_id)).await {
                 Ok(()) => break,
                 // The client is establishing a new session.
                 Err(Error::NotConnected) => {}
                 Err(error) => panic!("{} can't send: {error}", recipients.sender),
             }
         }
-        record.submitted.fetch_add(1, Ordering::Relaxed);
+        record.submitted_count.fetch_add(1, Ordering::Relaxed);
     }
 }
 
@@ -507,7 +507,7 @@ async fn record_events(
         match event {
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 if let Some(test_message) = message.id.as_deref().and_then(TestMessage::from_id) {
-                    if record.bounced.fetch_add(1, Ordering::Relaxed) == 0 {
+                    if record.bounced_count.fetch_add(1, Ordering::Relaxed) == 0 {
                         let condition = stanza::error(&message).map(|error| error.condition);
                         println!("{} is its sender's first bounced message: {condition:?}", test_message.id());
                     }
@@ -520,7 +520,7 @@ async fn record_events(
                     latencies.record_arrival(test_message);
                 }
                 record.add(received);
-                record.received.fetch_add(1, Ordering::Relaxed);
+                record.received_count.fetch_add(1, Ordering::Relaxed);
             }
             Event::Presence(presence) if is_from_contact(&presence) => match presence.kind {
                 StanzaType::Presence(PresenceType::Available) => record.sees_contact.store(true, Ordering::Relaxed),
@@ -533,7 +533,7 @@ async fn record_events(
             Event::Acknowledged(stanza) => {
                 if let Some(test_message) = stanza.id.as_deref().and_then(TestMessage::from_id) {
                     record.add(history::Event::Acked(test_message));
-                    record.acked.fetch_add(1, Ordering::Relaxed);
+                    record.acked_count.fetch_add(1, Ordering::Relaxed);
                 }
             }
             Event::Disconnected(error) => {

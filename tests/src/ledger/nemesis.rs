@@ -67,9 +67,9 @@ impl Fault {
 }
 
 /// The number of messages that are sent while the database is unavailable.
-const BACKLOG_MESSAGES: usize = 100;
+const MESSAGES_DURING_DATABASE_FAULT: usize = 100;
 /// The minimum number of messages sent before a client that reads nothing is too far behind.
-const UNREAD_MESSAGES: usize = 1_000;
+const MESSAGES_BEFORE_OVERFLOW: usize = 1_000;
 
 /// Schedules each of `faults` once per round, in an order derived from the seed.
 pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
@@ -78,7 +78,7 @@ pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F
     for _ in 0..rounds {
         let mut round = faults.to_vec();
         for at in (1..round.len()).rev() {
-            round.swap(at, rng.below(at + 1));
+            round.swap(at, rng.next_below(at + 1));
         }
         planned.extend(round);
     }
@@ -89,7 +89,7 @@ pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F
 struct Rng(u64);
 
 impl Rng {
-    fn below(&mut self, bound: usize) -> usize {
+    fn next_below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -175,8 +175,8 @@ impl Testbed {
                 let address = self.cluster.routers[router].internal_address.expect("a router listens for other nodes");
                 cut_connections_to(address).await;
             }
-            Fault::SlowDatabase => self.slow_database().await,
-            Fault::StopWriter => self.stop_writer().await,
+            Fault::SlowDatabase => self.delay_database_writes().await,
+            Fault::StopWriter => self.suspend_database_writer().await,
             Fault::KillManagers => self.kill_managers().await,
             Fault::StalledClient => self.stall_client().await,
             Fault::KillLeader => {
@@ -247,9 +247,9 @@ impl Testbed {
     async fn kill_leader_without_database(&mut self) {
         let router = self.busiest_router().await;
         self.crash_database().await;
-        let before = self.clients.submitted();
+        let before = self.clients.submitted_count();
         wait_for_evidence("messages wait for the database", async || {
-            (self.clients.submitted() > before + BACKLOG_MESSAGES).then_some(())
+            (self.clients.submitted_count() > before + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
         self.cluster.routers[router].process.kill().await;
@@ -258,30 +258,30 @@ impl Testbed {
         self.cluster.routers[router].restart();
     }
 
-    async fn slow_database(&self) {
+    async fn delay_database_writes(&self) {
         let slow = postgres::Server::block_writes(&self.url);
-        let (mut submitted, mut acked) = (self.clients.submitted(), self.clients.acked());
+        let (mut submitted, mut acked) = (self.clients.submitted_count(), self.clients.acked_count());
         wait_for_evidence("messages wait for the database", async || {
             // The slowdown takes a moment to start.
-            if self.clients.acked() - acked >= BACKLOG_MESSAGES {
-                (submitted, acked) = (self.clients.submitted(), self.clients.acked());
+            if self.clients.acked_count() - acked >= MESSAGES_DURING_DATABASE_FAULT {
+                (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
             }
-            (self.clients.submitted() > submitted + BACKLOG_MESSAGES).then_some(())
+            (self.clients.submitted_count() > submitted + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
         drop(slow);
     }
 
-    async fn stop_writer(&self) {
-        let unacked = |clients: &Clients| clients.submitted().saturating_sub(clients.acked());
-        let (before, acked) = (unacked(&self.clients), self.clients.acked());
+    async fn suspend_database_writer(&self) {
+        let unacked = |clients: &Clients| clients.submitted_count().saturating_sub(clients.acked_count());
+        let (before, acked) = (unacked(&self.clients), self.clients.acked_count());
         let stopped = postgres::Server::suspend_writer(&self.url).await;
         wait_for_evidence("the accounts of other shards make progress", async || {
-            (self.clients.acked() > acked + BACKLOG_MESSAGES).then_some(())
+            (self.clients.acked_count() > acked + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
         wait_for_evidence("messages wait for a process of the database", async || {
-            (unacked(&self.clients) > before + BACKLOG_MESSAGES).then_some(())
+            (unacked(&self.clients) > before + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
         drop(stopped);
@@ -289,9 +289,9 @@ impl Testbed {
 
     async fn stall_client(&self) {
         let before = self.outbox_overflows().await;
-        let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted());
+        let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted_count());
         wait_for_evidence("many messages are sent to the stalled client", async || {
-            (self.clients.submitted() > written + UNREAD_MESSAGES).then_some(())
+            (self.clients.submitted_count() > written + MESSAGES_BEFORE_OVERFLOW).then_some(())
         })
         .await;
         wait_for_evidence("the session of a client that reads nothing has ended", async || {
@@ -342,7 +342,7 @@ impl Testbed {
     pub async fn busiest_router(&self) -> usize {
         let mut busiest = (0, 0);
         for (number, router) in self.cluster.routers.iter().enumerate() {
-            busiest = busiest.max((router.led_shards().await.unwrap_or(0), number));
+            busiest = busiest.max((router.led_shard_count().await.unwrap_or(0), number));
         }
         let (shards, router) = busiest;
         assert!(shards > 0, "the run is invalid: no router leads a shard");

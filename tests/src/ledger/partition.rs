@@ -72,12 +72,12 @@ impl Testbed {
     pub async fn inject_partition(&mut self, network: &Network, partition: Partition) {
         let elections = ElectionMonitor::start(&self.cluster).await;
         let router = self.busiest_router().await;
-        let router_host = host(&self.cluster.routers[router].process_options.host);
+        let router_host = require_host(&self.cluster.routers[router].process_options.host);
         let others: Vec<_> = self
             .cluster
             .routers
             .iter()
-            .map(|it| host(&it.process_options.host))
+            .map(|it| require_host(&it.process_options.host))
             .filter(|it| *it != router_host)
             .collect();
         let started_at = Instant::now();
@@ -89,7 +89,7 @@ impl Testbed {
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Link => {
-                let manager = host(&self.cluster.managers[self.busiest_manager()].process_options.host);
+                let manager = require_host(&self.cluster.managers[self.busiest_manager()].process_options.host);
                 // Both nodes are healthy. The clients that the manager can't serve move to another manager.
                 self.expect_disconnection(async |_| network.cut(&manager, &router_host)).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
@@ -138,8 +138,8 @@ impl Testbed {
 
     async fn isolate_minority(&mut self, network: &Network, router: usize) {
         let manager = self.busiest_manager();
-        let router_host = host(&self.cluster.routers[router].process_options.host);
-        network.isolate(&[&host(&self.cluster.managers[manager].process_options.host), &router_host]);
+        let router_host = require_host(&self.cluster.routers[router].process_options.host);
+        network.isolate(&[&require_host(&self.cluster.managers[manager].process_options.host), &router_host]);
         self.wait_for_leader_failover(router).await;
         // Redirect the clients, as a load balancer does after checking each manager's readiness.
         self.wait_until_not_ready(&self.cluster.managers[manager]).await;
@@ -153,7 +153,7 @@ impl Testbed {
     }
 
     async fn partition_into_ring(&self, network: &Network) {
-        let ring: Vec<_> = self.cluster.routers.iter().map(|it| host(&it.process_options.host)).collect();
+        let ring: Vec<_> = self.cluster.routers.iter().map(|it| require_host(&it.process_options.host)).collect();
         for (number, one) in ring.iter().enumerate() {
             network.cut(one, &ring[(number + 2) % ring.len()]);
         }
@@ -167,14 +167,14 @@ impl Testbed {
     async fn isolate_database(&self, network: &Network) {
         network.isolate(&[self.database.host.as_ref().expect("the process has its own network host")]);
         join_all(self.cluster.routers.iter().map(|it| self.wait_until_not_ready(it))).await;
-        let (submitted, acked) = (self.clients.submitted(), self.clients.acked());
-        let waiting = async || (self.clients.submitted() > submitted + MESSAGES_DURING_FAULT).then_some(());
+        let (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
+        let waiting = async || (self.clients.submitted_count() > submitted + MESSAGES_DURING_FAULT).then_some(());
         wait_for_evidence("messages wait for the database", waiting).await;
-        assert_eq!(self.clients.acked(), acked, "messages were acked while the database was unreachable");
+        assert_eq!(self.clients.acked_count(), acked, "messages were acked while the database was unreachable");
     }
 
     async fn isolate_redis(&self, network: &Network) {
-        network.isolate(&[&host(&self.redis.as_ref().expect("the testbed has a Redis server").host)]);
+        network.isolate(&[&require_host(&self.redis.as_ref().expect("the testbed has a Redis server").host)]);
         self.wait_for_limit_sharing(false).await;
         for manager in 0..self.relays.len() {
             let visitor = self.cluster.access.client(account(0).as_str(), manager);
@@ -196,14 +196,14 @@ impl Testbed {
 
     /// Waits until more messages from any clients have been acknowledged.
     async fn wait_for_partial_progress(&self) {
-        let before = self.clients.acked();
+        let before = self.clients.acked_count();
         wait_for_evidence("other clients make progress", async || {
-            (self.clients.acked() > before + MESSAGES_DURING_FAULT).then_some(())
+            (self.clients.acked_count() > before + MESSAGES_DURING_FAULT).then_some(())
         })
         .await;
     }
 }
 
-fn host(host: &Option<Host>) -> Host {
+fn require_host(host: &Option<Host>) -> Host {
     host.clone().expect("the process has its own network host")
 }

@@ -28,7 +28,7 @@ const FIRST_ROOM_NUMBER: u32 = 1_000_000;
 /// The sender number of the probe messages, which every occupant of a room must receive.
 const PROBE_SENDER: u32 = FIRST_ROOM_NUMBER - 1;
 /// How many rooms are populated concurrently, and how many occupants log out concurrently.
-const CONCURRENCY: usize = 16;
+const CONCURRENT_TASKS_MAX: usize = 16;
 
 /// All rooms, with their occupants.
 pub struct Rooms {
@@ -57,10 +57,10 @@ struct EventRecord {
     /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
     /// record.
     all_joined: AtomicBool,
-    acked: AtomicUsize,
-    submitted: AtomicUsize,
+    acked_count: AtomicUsize,
+    submitted_count: AtomicUsize,
     /// The sequence number of the last probe message received.
-    last_probe: watch::Sender<u32>,
+    last_probe_sequence: watch::Sender<u32>,
 }
 
 impl EventRecord {
@@ -71,7 +71,7 @@ impl EventRecord {
     fn record_received(&self, test_message: TestMessage) {
         self.add(history::Event::Received(test_message));
         if test_message.from == PROBE_SENDER {
-            self.last_probe.send_replace(test_message.sequence);
+            self.last_probe_sequence.send_replace(test_message.sequence);
         }
     }
 }
@@ -90,7 +90,7 @@ impl Rooms {
         // The accounts are copies of one account and share its salt, so their keys are derived once.
         let login_cache = &LoginCache::default();
         let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, login_cache));
-        let rooms = stream::iter(filling).buffered(CONCURRENCY).collect().await;
+        let rooms = stream::iter(filling).buffered(CONCURRENT_TASKS_MAX).collect().await;
         let mut all =
             Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
         // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
@@ -147,8 +147,8 @@ impl Rooms {
             send_groupchat(&sender.client, &sender.room, test_message, run_id).await.expect("there is a session");
             let all_received = async {
                 for occupant in members {
-                    let mut last_probe = occupant.record.last_probe.subscribe();
-                    last_probe.wait_for(|last| *last >= sequence).await.expect("the reader task is running");
+                    let mut last_probe_sequence = occupant.record.last_probe_sequence.subscribe();
+                    last_probe_sequence.wait_for(|last| *last >= sequence).await.expect("the reader task is running");
                 }
             };
             if timeout(WAIT_TIMEOUT, all_received).await.is_err() {
@@ -162,7 +162,7 @@ impl Rooms {
         started_at.elapsed()
     }
 
-    fn sum(&self, counter: fn(&EventRecord) -> &AtomicUsize) -> usize {
+    fn sum_counter(&self, counter: fn(&EventRecord) -> &AtomicUsize) -> usize {
         self.rooms.iter().flatten().map(|it| counter(&it.record).load(Ordering::Relaxed)).sum()
     }
 
@@ -174,17 +174,17 @@ impl Rooms {
     pub async fn stop_and_check(mut self) -> Vec<Violation> {
         self.stop.cancel();
         until("all sent messages to be acked", async || {
-            (self.sum(|it| &it.acked) >= self.sum(|it| &it.submitted)).then_some(())
+            (self.sum_counter(|it| &it.acked_count) >= self.sum_counter(|it| &it.submitted_count)).then_some(())
         })
         .await;
         self.probe_all().await;
-        println!("{} messages were acked", self.sum(|it| &it.acked));
+        println!("{} messages were acked", self.sum_counter(|it| &it.acked_count));
         let mut violations = Vec::new();
         for (room, members) in self.rooms.iter().enumerate() {
             let archive = read_archive(&members[0].room, &self.run_id).await;
             let archived_messages: Vec<_> = archive.iter().filter_map(|row| row.test_message.clone().ok()).collect();
             // One check covers all occupants that received exactly the archived messages.
-            violations.extend(check(&history(room_number(room), members, &archived_messages, &archive)));
+            violations.extend(check(&occupant_history(room_number(room), members, &archived_messages, &archive)));
             for listener in members {
                 let received = received_messages(&listener.record);
                 if received != archived_messages {
@@ -193,7 +193,7 @@ impl Rooms {
                         listener.number
                     );
                     violations.push(Violation { rule: Rule::InOrder, description });
-                    violations.extend(check(&history(room_number(room), members, &received, &archive)));
+                    violations.extend(check(&occupant_history(room_number(room), members, &received, &archive)));
                 }
                 let membership_changes =
                     listener.record.membership_changes.lock().expect("the mutex is not poisoned").clone();
@@ -207,7 +207,7 @@ impl Rooms {
         }
         self.set_all_joined(false);
         let all = stream::iter(self.rooms.iter().flatten());
-        all.for_each_concurrent(CONCURRENCY, |it| within("an occupant to leave", it.client.close())).await;
+        all.for_each_concurrent(CONCURRENT_TASKS_MAX, |it| within("an occupant to leave", it.client.close())).await;
         self.send_tasks.shutdown().await;
         violations
     }
@@ -220,7 +220,7 @@ fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
     };
     let is_acked =
         has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
-    let missed = members.iter().filter(|it| *it.record.last_probe.borrow() < probe.sequence).map(|it| {
+    let missed = members.iter().filter(|it| *it.record.last_probe_sequence.borrow() < probe.sequence).map(|it| {
         let (received, seen) = (
             received_messages(&it.record),
             it.record.membership_changes.lock().expect("the mutex is not poisoned").clone(),
@@ -297,7 +297,7 @@ fn received_messages(record: &EventRecord) -> Vec<TestMessage> {
 }
 
 /// A room's history from one occupant's view.
-fn history(room: u32, members: &[Occupant], received: &[TestMessage], archive: &[ArchivedMessage]) -> History {
+fn occupant_history(room: u32, members: &[Occupant], received: &[TestMessage], archive: &[ArchivedMessage]) -> History {
     let events = |occupant: &Occupant| occupant.record.events.lock().expect("the mutex is not poisoned").clone();
     let seen = received.iter().copied().map(history::Event::Received).collect();
     History::for_room(room, members.iter().flat_map(events), seen, archive)
@@ -340,7 +340,7 @@ async fn send_messages(
         send_groupchat(&client, &room, test_message, &run_id)
             .await
             .unwrap_or_else(|error| panic!("{} can't send: {error}", test_message.from));
-        record.submitted.fetch_add(1, Ordering::Relaxed);
+        record.submitted_count.fetch_add(1, Ordering::Relaxed);
         test_message.sequence += 1;
     }
 }
@@ -369,7 +369,7 @@ async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRe
             Event::Acknowledged(stanza) => {
                 if let Some(test_message) = stanza.id.as_deref().and_then(TestMessage::from_id) {
                     record.add(history::Event::Acked(test_message));
-                    record.acked.fetch_add(1, Ordering::Relaxed);
+                    record.acked_count.fetch_add(1, Ordering::Relaxed);
                 }
             }
             Event::NewSession { jid, .. } => {

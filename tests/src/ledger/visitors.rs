@@ -37,7 +37,7 @@ impl LoginProbes {
         for number in 0..count {
             let account = format!("visitor-{number}@{DOMAIN}");
             admin_access.add_user(&account).await;
-            let configs: Vec<_> = (0..access.starttls.len()).map(|manager| config(access, &account, manager)).collect();
+            let configs: Vec<_> = (0..access.starttls.len()).map(|manager| config_preferring_manager(access, &account, manager)).collect();
             let stop = stop.clone();
             tasks.spawn(async move {
                 let mut login_stats = LoginStats::default();
@@ -70,7 +70,7 @@ impl LoginProbes {
 }
 
 /// A client configuration that tries the address at index `manager` first, then the others.
-fn config(access: &Access, account: &str, manager: usize) -> Config {
+fn config_preferring_manager(access: &Access, account: &str, manager: usize) -> Config {
     let config = access.client(account, manager);
     let others = (1..access.starttls.len()).map(|other| access.starttls[(manager + other) % access.starttls.len()]);
     others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))

@@ -127,7 +127,7 @@ impl Bindings {
 mod tests {
     use super::*;
 
-    fn compare(expected: &str, actual: &str, allows_extra: bool) -> bool {
+    fn xml_matches(expected: &str, actual: &str, allows_extra: bool) -> bool {
         let parse = |xml: &str| Element::parse(xml.as_bytes()).expect("well-formed");
         let comparison = Comparison { allows_extra, own_jid: Some("a@b/c") };
         comparison.matches(&parse(expected), &parse(actual), &mut Bindings::default())
@@ -135,33 +135,33 @@ mod tests {
 
     #[test]
     fn comparison_ignores_attribute_order_whitespace_and_own_jid() {
-        assert!(compare("<a x='1' y='2'> <b/> </a>", "<a y='2' x='1' to='a@b'><b/></a>", false));
-        assert!(!compare("<a/>", "<a to='x@y'/>", false));
-        assert!(!compare("<a><b/><c/></a>", "<a><c/><b/></a>", false));
-        assert!(!compare("<a xmlns='urn:x'/>", "<a/>", false));
-        assert!(!compare("<a>x</a>", "<a>y</a>", false));
-        assert!(!compare("<a/>", "<a x='1'/>", false));
+        assert!(xml_matches("<a x='1' y='2'> <b/> </a>", "<a y='2' x='1' to='a@b'><b/></a>", false));
+        assert!(!xml_matches("<a/>", "<a to='x@y'/>", false));
+        assert!(!xml_matches("<a><b/><c/></a>", "<a><c/><b/></a>", false));
+        assert!(!xml_matches("<a xmlns='urn:x'/>", "<a/>", false));
+        assert!(!xml_matches("<a>x</a>", "<a>y</a>", false));
+        assert!(!xml_matches("<a/>", "<a x='1'/>", false));
     }
 
     #[test]
     fn own_archive_stanza_id_is_compared_only_when_expected() {
         let id = |by: &str| format!("<a><b/><stanza-id xmlns='urn:xmpp:sid:0' by='{by}' id='7'/></a>");
-        assert!(compare("<a><b/></a>", &id("a@b"), false));
-        assert!(!compare("<a><b/></a>", &id("x@y"), false));
-        assert!(compare(&id("a@b"), &id("a@b"), false));
-        assert!(!compare(&id("a@b"), "<a><b/></a>", false));
+        assert!(xml_matches("<a><b/></a>", &id("a@b"), false));
+        assert!(!xml_matches("<a><b/></a>", &id("x@y"), false));
+        assert!(xml_matches(&id("a@b"), &id("a@b"), false));
+        assert!(!xml_matches(&id("a@b"), "<a><b/></a>", false));
     }
 
     #[test]
     fn partial_match_allows_extra_attributes_and_children() {
-        assert!(compare("<a x='1'><c/></a>", "<a x='1' y='2'>text<b/><c/></a>", true));
-        assert!(!compare("<a><d/></a>", "<a><b/><c/></a>", true));
+        assert!(xml_matches("<a x='1'><c/></a>", "<a x='1' y='2'>text<b/><c/></a>", true));
+        assert!(!xml_matches("<a><d/></a>", "<a><b/><c/></a>", true));
     }
 
     #[test]
     fn placeholder_must_match_the_same_value_everywhere() {
-        assert!(compare("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-7'/>", false));
-        assert!(!compare("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-8'/>", false));
-        assert!(!compare("<a x='{id}'/>", "<a/>", false));
+        assert!(xml_matches("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-7'/>", false));
+        assert!(!xml_matches("<a x='{id}' y='n-{id}'/>", "<a x='7' y='n-8'/>", false));
+        assert!(!xml_matches("<a x='{id}'/>", "<a/>", false));
     }
 }

@@ -32,7 +32,7 @@ pub async fn run_with_bindings(transcript: &Transcript, access: &Access, binding
     let mut runner = Runner { players: players.collect(), bindings, marker_count: 0 };
     for step in &transcript.steps {
         let location = format!("{}.xmpp:{}", transcript.name, step.line);
-        Location(location).report_on_panic(runner.step(step)).await;
+        Location(location).report_on_panic(runner.run_step(step)).await;
     }
     runner.bindings
 }
@@ -62,7 +62,7 @@ struct Runner {
 }
 
 impl Runner {
-    async fn step(&mut self, step: &Step) {
+    async fn run_step(&mut self, step: &Step) {
         let player = &mut self.players[step.actor];
         match &step.action {
             Action::Connect => player.connect().await,
@@ -80,17 +80,17 @@ impl Runner {
             Action::RequestRoster => {
                 player.send_iq("type='get'", &format!("<query xmlns='{}'/>", ns::ROSTER)).await;
             }
-            Action::Send(xml) => player.send(&expand(&self.bindings.substitute(xml))).await,
+            Action::Send(xml) => player.send(&expand_macros(&self.bindings.substitute(xml))).await,
             Action::Receive(expected, mode) => self.receive(step.actor, expected, *mode).await,
             Action::ReceiveNothing => self.receive_nothing(step.actor).await,
             Action::ReceiveHeader => match player.receive().await {
                 Incoming::Header { .. } => {}
-                other => panic!("{} wanted a stream's header and got {}", player.name, describe(&other)),
+                other => panic!("{} wanted a stream's header and got {}", player.name, describe_incoming(&other)),
             },
             Action::ReceiveEnd => {
                 for end in [Incoming::StreamEnd, Incoming::ConnectionEnd] {
                     let incoming = player.receive().await;
-                    assert!(incoming == end, "{} wanted {end:?} and got {}", player.name, describe(&incoming));
+                    assert!(incoming == end, "{} wanted {end:?} and got {}", player.name, describe_incoming(&incoming));
                 }
                 player.drop_connection();
             }
@@ -112,19 +112,19 @@ impl Runner {
             let candidates = if mode == MatchMode::AnyOrder { &remaining[..] } else { &remaining[..1] };
             let actual = match player.receive().await {
                 Incoming::Element(element) => element,
-                other => panic!("{} wanted\n  {}\nand got {other:?}", player.name, list(candidates)),
+                other => panic!("{} wanted\n  {}\nand got {other:?}", player.name, format_elements(candidates)),
             };
             let found = candidates.iter().position(|it| comparison.matches(it, &actual, &mut self.bindings));
             match found {
                 Some(index) => drop(remaining.remove(index)),
-                None => panic!("{} wanted\n  {}\nand got\n  {}", player.name, list(candidates), xml(&actual)),
+                None => panic!("{} wanted\n  {}\nand got\n  {}", player.name, format_elements(candidates), to_xml(&actual)),
             }
         }
     }
 
     async fn receive_nothing(&mut self, actor: usize) {
         let on_unexpected =
-            |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe(incoming));
+            |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe_incoming(incoming));
         self.drain_pending(actor, on_unexpected).await;
     }
 
@@ -167,7 +167,7 @@ impl Runner {
 }
 
 /// Expands `{plain:USER:PASSWORD}` and `{text*COUNT}`.
-fn expand(text: &str) -> String {
+fn expand_macros(text: &str) -> String {
     let Some((before, rest)) = text.split_once('{') else { return text.to_owned() };
     let Some((inside, after)) = rest.split_once('}') else { return text.to_owned() };
     let value = if let Some(credentials) = inside.strip_prefix("plain:") {
@@ -177,20 +177,20 @@ fn expand(text: &str) -> String {
     } else {
         panic!("the placeholder {{{inside}}} is not bound")
     };
-    format!("{before}{value}{}", expand(after))
+    format!("{before}{value}{}", expand_macros(after))
 }
 
-fn xml(element: &Element) -> String {
+fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes(ns::CLIENT)).into_owned()
 }
 
-fn list(elements: &[&Element]) -> String {
-    elements.iter().map(|it| xml(it)).collect::<Vec<_>>().join("\n  ")
+fn format_elements(elements: &[&Element]) -> String {
+    elements.iter().map(|it| to_xml(it)).collect::<Vec<_>>().join("\n  ")
 }
 
-fn describe(incoming: &Incoming) -> String {
+fn describe_incoming(incoming: &Incoming) -> String {
     match incoming {
-        Incoming::Element(element) => xml(element),
+        Incoming::Element(element) => to_xml(element),
         other => format!("{other:?}"),
     }
 }

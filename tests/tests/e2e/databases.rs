@@ -23,7 +23,7 @@ async fn startup_error(url: &str) -> String {
     output.stderr
 }
 
-async fn serve(url: &str) -> Single {
+async fn start_server_on_database(url: &str) -> Single {
     Single::start_with(&Options::with_overrides(&format!("storage.url = '{url}'"))).await
 }
 
@@ -64,7 +64,7 @@ fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mo
         assert!(error.contains("pool_mode = session"), "{error}");
 
         let (_session, pooled) = start_pgbouncer(directory.path(), database.address().await, "session").await;
-        let server = serve(&pooled).await;
+        let server = start_server_on_database(&pooled).await;
         let record_settings = "CREATE TABLE seen (settings text);
             CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
               INSERT INTO seen SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'),

@@ -255,8 +255,8 @@ fn f11_requests_wait_out_a_short_database_outage() {
 #[test]
 fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
-    const WRITERS: usize = 8;
-    const UNACKED_PER_WRITER: usize = 256;
+    const FLOOD_SENDERS: usize = 8;
+    const UNACKED_PER_SENDER_MAX: usize = 256;
     run(async {
         let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
         let cluster = Cluster::start_with(&large_quota).await;
@@ -266,7 +266,7 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
             online(&cluster, "juliet", "balcony", MANAGER_B).await,
         );
         let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
-        for number in 0..WRITERS {
+        for number in 0..FLOOD_SENDERS {
             let name = address(&format!("writer-{number}"));
             cluster.access.add_user(&name).await;
             let (client, events) =
@@ -276,14 +276,14 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
         }
         let wait_for_count =
             async |count| until("the flood", async || (handled.load(Relaxed) >= count).then_some(())).await;
-        wait_for_count(WRITERS * UNACKED_PER_WRITER).await;
+        wait_for_count(FLOOD_SENDERS * UNACKED_PER_SENDER_MAX).await;
         let mut not_blocked = 0;
         for _ in 0..20 {
             let before = handled.load(Relaxed);
             send_until_delivered(&mut romeo, &mut juliet).await;
             let handled_meanwhile = handled.load(Relaxed) - before;
             println!("{handled_meanwhile} flood messages were handled while one to another account was in flight");
-            not_blocked += usize::from(handled_meanwhile < WRITERS * UNACKED_PER_WRITER);
+            not_blocked += usize::from(handled_meanwhile < FLOOD_SENDERS * UNACKED_PER_SENDER_MAX);
             wait_for_count(before + 1).await;
         }
         assert!(not_blocked > 10, "only {not_blocked} of 20 messages overtook the backlog of the flood");

@@ -8,9 +8,9 @@ use crate::fixtures::address;
 use crate::login::to_xml;
 use crate::plugins::ctl;
 
-const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+const PUBSUB_NS: &str = "http://jabber.org/protocol/pubsub";
 /// PEP nodes, each named after its access model. The last one is open, but bans the user under test.
-const NODES: [&str; 4] = ["whitelist", "roster", "presence", "open"];
+const PEP_NODES: [&str; 4] = ["whitelist", "roster", "presence", "open"];
 
 async fn new_user(access: &Access, name: &str) -> Player {
     access.add_user(&address(name)).await;
@@ -24,8 +24,8 @@ async fn send_iq_set(player: &mut Player, attributes: &str, request: &str) {
 
 async fn readable_nodes(reader: &mut Player) -> Vec<&'static str> {
     let mut nodes = Vec::new();
-    for node in NODES {
-        let request = format!("<pubsub xmlns='{PUBSUB}'><items node='{node}'/></pubsub>");
+    for node in PEP_NODES {
+        let request = format!("<pubsub xmlns='{PUBSUB_NS}'><items node='{node}'/></pubsub>");
         let answer = reader.send_iq(&format!("type='get' to='{}'", address("ann")), &request).await;
         nodes.extend((answer.attribute("type") == Some("result")).then_some(node));
     }
@@ -34,22 +34,22 @@ async fn readable_nodes(reader: &mut Player) -> Vec<&'static str> {
 
 async fn assert_removal_revokes_pep_grants(access: &Access) {
     let (mut ann, mut ben, name) = (new_user(access, "ann").await, new_user(access, "ben").await, address("ben"));
-    for model in NODES {
+    for model in PEP_NODES {
         let fields = format!(
             "<field var='pubsub#access_model'><value>{model}</value></field><field var='pubsub#roster_groups_allowed'><value>Friends</value></field>"
         );
         let form = format!("<configure><x xmlns='jabber:x:data' type='submit'>{fields}</x></configure>");
-        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}'><create node='{model}'/>{form}</pubsub>")).await;
+        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB_NS}'><create node='{model}'/>{form}</pubsub>")).await;
     }
     for (node, affiliation) in [("whitelist", "member"), ("open", "outcast")] {
         let list = format!(
             "<affiliations node='{node}'><affiliation jid='{name}' affiliation='{affiliation}'/></affiliations>"
         );
-        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB}#owner'>{list}</pubsub>")).await;
+        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB_NS}#owner'>{list}</pubsub>")).await;
     }
     // This subscription exists only in Ann's roster, not in Ben's.
     ctl(access, &format!("user set-contact {} {name} --subscription from --groups Friends", address("ann"))).await;
-    assert_eq!(readable_nodes(&mut ben).await, NODES[..3]);
+    assert_eq!(readable_nodes(&mut ben).await, PEP_NODES[..3]);
 
     ctl(access, &format!("user remove {name}")).await;
     assert_eq!(readable_nodes(&mut new_user(access, "ben").await).await, [""; 0]);

@@ -21,7 +21,7 @@ use vesta_tests::redis::Redis;
 use vesta_tests::{http, postgres, run, sandbox, until};
 
 /// The minimum average rate of acked messages per second for a run to be valid.
-const MESSAGE_RATE_MIN: f64 = 50.0;
+const MESSAGES_PER_SECOND_MIN: f64 = 50.0;
 /// The number of messages that must be delivered between two faults.
 pub const MESSAGES_BETWEEN_FAULTS: usize = 300;
 
@@ -41,20 +41,20 @@ async fn start_relays(access: &Access) -> (Vec<Relay>, Access) {
 /// Measures throughput from its creation until `finish` is called.
 struct ThroughputMeter {
     started_at: Instant,
-    initial_count: usize,
+    initial_acked_count: usize,
 }
 
 impl ThroughputMeter {
     fn start(workload: &Clients) -> Self {
-        Self { started_at: Instant::now(), initial_count: workload.acked() }
+        Self { started_at: Instant::now(), initial_acked_count: workload.acked_count() }
     }
 
     /// Returns the rate in messages per second, and fails if it is too low.
     fn finish(self, workload: &Clients) -> f64 {
         let seconds = self.started_at.elapsed().as_secs_f64();
-        let rate = (workload.acked() - self.initial_count) as f64 / seconds;
+        let rate = (workload.acked_count() - self.initial_acked_count) as f64 / seconds;
         println!("{rate:.0} messages/s were acked for {seconds:.0} s");
-        assert!(rate >= MESSAGE_RATE_MIN, "the run is invalid: {rate:.0} messages/s are too few");
+        assert!(rate >= MESSAGES_PER_SECOND_MIN, "the run is invalid: {rate:.0} messages/s are too few");
         rate
     }
 }
@@ -78,13 +78,13 @@ fn assert_no_violations(history: &History) {
 /// Prints the history's summary and violations. Returns the number of violations.
 fn print_violations(history: &History) -> usize {
     /// How many violations of each rule are printed.
-    const PRINTED_MAX: usize = 8;
+    const PRINTED_VIOLATIONS_PER_RULE_MAX: usize = 8;
     println!("{:#?}", summary(history));
     let violations = check(history);
     for rule in Rule::ALL {
         let broken: Vec<_> = violations.iter().filter(|violation| violation.rule == rule).collect();
         println!("{rule:?}: broken {} times", broken.len());
-        broken.iter().take(PRINTED_MAX).for_each(|violation| println!("    {}", violation.description));
+        broken.iter().take(PRINTED_VIOLATIONS_PER_RULE_MAX).for_each(|violation| println!("    {}", violation.description));
     }
     violations.len()
 }

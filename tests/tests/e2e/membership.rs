@@ -6,7 +6,7 @@ use vesta_tests::player::Player;
 use vesta_tests::process::vesta;
 use vesta_tests::{http, postgres, run, until};
 
-async fn status(cluster: &Cluster) -> Value {
+async fn query_cluster_status(cluster: &Cluster) -> Value {
     serde_json::from_str(&cluster.access.ctl_with_retry(&["cluster", "status", "--json"], "").await).expect("JSON")
 }
 
@@ -25,7 +25,7 @@ async fn wait_until_not_ready(node: &Node, reason: &str) {
 }
 
 /// Logs in at both connection managers and sends a message from one to the other.
-async fn chat(cluster: &Cluster, account: &str) {
+async fn chat_across_managers(cluster: &Cluster, account: &str) {
     let jid = |resource| format!("{account}@{DOMAIN}/{resource}");
     let mut one = Player::online("one", cluster.access.client(&jid("one"), 0)).await;
     let mut two = Player::logged_in("two", cluster.access.client(&jid("two"), 1)).await;
@@ -57,9 +57,9 @@ fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
             }
         }
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
-        chat(&cluster, "juliet").await;
+        chat_across_managers(&cluster, "juliet").await;
         let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
-        assert_eq!(status(&cluster).await["connection_managers"][1]["name"], host_name.trim());
+        assert_eq!(query_cluster_status(&cluster).await["connection_managers"][1]["name"], host_name.trim());
         assert!(cluster.managers.iter().all(|manager| !manager.data_directory().exists()));
 
         let expiry = async |kind| {
@@ -86,7 +86,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
                 .then_some(text)
         });
         assert!(!text.await.contains("every shard is in its place"));
-        assert_eq!(status(&cluster).await["settled"], false);
+        assert_eq!(query_cluster_status(&cluster).await["settled"], false);
 
         cluster.routers[2].process_options.environment.clear();
         for router in &mut cluster.routers {
@@ -99,7 +99,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
             restart_with(manager, &[]).await;
         }
         cluster.wait_until_ready().await;
-        chat(&cluster, "juliet").await;
+        chat_across_managers(&cluster, "juliet").await;
     });
 }
 
@@ -128,7 +128,7 @@ fn surplus_router_moves_its_shards_despite_sigterm_and_rejoins_only_if_configure
         assert!(timed_out.code == Some(1) && timed_out.stderr.contains("timed out"), "{timed_out:?}");
         cluster.access.ctl_with_retry(&["cluster", "size", "2", "--wait"], "").await;
         cluster.routers[1].wait_until_ready().await;
-        let status = status(&cluster).await;
+        let status = query_cluster_status(&cluster).await;
         assert_eq!((&status["settled"], &status["routers"][1]["name"]), (&true.into(), &"router-1".into()));
     });
 }
@@ -140,7 +140,7 @@ fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
         let mut cluster =
             Cluster::start_with_routers(1, &Options::with_overrides("cluster.auto_recover = true"), &url).await;
         cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
-        let first = status(&cluster).await["cluster"].clone();
+        let first = query_cluster_status(&cluster).await["cluster"].clone();
 
         // Start a second installation on the same database. Its `cluster.join` does not point to the first.
         cluster.add_router().await;
@@ -163,11 +163,11 @@ fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
         cluster.routers[0].process.kill().await;
         cluster.routers[1].wait_until_ready().await;
         cluster.access.admin_data_directory = data;
-        assert_ne!(status(&cluster).await["cluster"], first);
+        assert_ne!(query_cluster_status(&cluster).await["cluster"], first);
         for manager in &mut cluster.managers {
             restart_with(manager, &[("VESTA_CLUSTER_JOIN", &own)]).await;
         }
         cluster.wait_until_ready().await;
-        chat(&cluster, "juliet").await;
+        chat_across_managers(&cluster, "juliet").await;
     });
 }

@@ -9,7 +9,7 @@ use vesta_tests::player::Player;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::{postgres, run, until};
 
-const SERVICE: &str = "pubsub.vesta.example";
+const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
 async fn log_in(access: &Access, name: &str, manager: usize) -> Player {
     Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
@@ -29,16 +29,16 @@ async fn expect_stanza(player: &mut Player, words: &str) -> Element {
     player.wait_for(words, |it| words.split(' ').all(|word| to_xml(it).contains(word))).await
 }
 
-async fn pubsub(player: &mut Player, kind: &str, request: &str) -> Element {
+async fn send_pubsub_iq(player: &mut Player, kind: &str, request: &str) -> Element {
     player
         .send_iq(
-            &format!("type='{kind}' to='{SERVICE}'"),
+            &format!("type='{kind}' to='{PUBSUB_SERVICE}'"),
             &format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB),
         )
         .await
 }
 
-fn publish(node: usize, id: usize) -> String {
+fn publish_xml(node: usize, id: usize) -> String {
     format!("<publish node='n{node}'><item id='{id}'><entry xmlns='urn:example'/></item></publish>")
 }
 
@@ -50,41 +50,41 @@ fn assert_result(answer: &Element) {
 #[test]
 fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
     /// Enough pubsub nodes that every router leads the shard of at least one.
-    const NODES: usize = 16;
-    const ITEMS: usize = 30 * NODES;
+    const PUBSUB_NODE_COUNT: usize = 16;
+    const ITEM_COUNT: usize = 30 * PUBSUB_NODE_COUNT;
     run(async {
         let mut cluster = Cluster::start().await;
         let (mut juliet, mut romeo) =
             (new_user(&cluster.access, "juliet", 0).await, new_user(&cluster.access, "romeo", 1).await);
-        for node in 0..NODES {
-            assert_result(&pubsub(&mut juliet, "set", &format!("<create node='n{node}'/>")).await);
+        for node in 0..PUBSUB_NODE_COUNT {
+            assert_result(&send_pubsub_iq(&mut juliet, "set", &format!("<create node='n{node}'/>")).await);
             assert_result(
-                &pubsub(&mut romeo, "set", &format!("<subscribe node='n{node}' jid='romeo@{DOMAIN}'/>")).await,
+                &send_pubsub_iq(&mut romeo, "set", &format!("<subscribe node='n{node}' jid='romeo@{DOMAIN}'/>")).await,
             );
         }
         let request = |id| {
             format!(
-                "<iq type='set' to='{SERVICE}' id='{id}'><pubsub xmlns='{}'>{}</pubsub></iq>",
+                "<iq type='set' to='{PUBSUB_SERVICE}' id='{id}'><pubsub xmlns='{}'>{}</pubsub></iq>",
                 ns::PUBSUB,
-                publish(id % NODES, id)
+                publish_xml(id % PUBSUB_NODE_COUNT, id)
             )
         };
-        juliet.send(&(0..ITEMS).map(request).collect::<String>()).await;
+        juliet.send(&(0..ITEM_COUNT).map(request).collect::<String>()).await;
         let mut acknowledged = BTreeSet::new();
-        while acknowledged.len() < ITEMS {
+        while acknowledged.len() < ITEM_COUNT {
             let answer = juliet.wait_for("a response", |it| it.name() == "iq").await;
             assert_result(&answer);
-            if acknowledged.insert(answer.attribute("id").unwrap().to_owned()) && acknowledged.len() == ITEMS / 4 {
+            if acknowledged.insert(answer.attribute("id").unwrap().to_owned()) && acknowledged.len() == ITEM_COUNT / 4 {
                 cluster.routers[1].process.kill().await;
             }
         }
         let mut stored = Vec::new();
-        for node in 0..NODES {
-            let answer = pubsub(&mut juliet, "get", &format!("<items node='n{node}'/>")).await;
+        for node in 0..PUBSUB_NODE_COUNT {
+            let answer = send_pubsub_iq(&mut juliet, "get", &format!("<items node='n{node}'/>")).await;
             let items = answer.children().flat_map(Element::children).flat_map(Element::children);
             stored.extend(items.filter_map(|item| item.attribute("id").map(str::to_owned)));
-            assert_result(&pubsub(&mut juliet, "set", &publish(node, ITEMS)).await);
-            expect_stanza(&mut romeo, &format!("node='n{node}' id='{ITEMS}'")).await;
+            assert_result(&send_pubsub_iq(&mut juliet, "set", &publish_xml(node, ITEM_COUNT)).await);
+            expect_stanza(&mut romeo, &format!("node='n{node}' id='{ITEM_COUNT}'")).await;
         }
         stored.sort();
         assert_eq!(stored, Vec::from_iter(acknowledged));
@@ -270,17 +270,17 @@ fn administrator_manages_nodes_and_reads_reports() {
         let single = Single::start().await;
         let access = &single.access;
         let mut juliet = new_user(access, "juliet", 0).await;
-        let node = async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, SERVICE, "n1"], rest].concat(), "").await;
+        let node = async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, PUBSUB_SERVICE, "n1"], rest].concat(), "").await;
         assert!(node("create", &["titel=News"]).await.stderr.contains("no setting \"titel\""));
         node("create", &["title=News", "access_model=whitelist"]).await.expect_success();
         node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.expect_success();
         node("configure", &["max_items=max"]).await.expect_success();
-        assert_result(&pubsub(&mut juliet, "set", &publish(1, 1)).await);
+        assert_result(&send_pubsub_iq(&mut juliet, "set", &publish_xml(1, 1)).await);
         let shown = node("show", &[]).await.expect_success();
         assert!(shown.contains("max_items=max") && shown.contains("publisher\tjuliet@"), "{shown}");
-        assert_eq!(access.ctl_with_retry(&["pubsub", "list", SERVICE], "").await, "n1\tNews\n");
+        assert_eq!(access.ctl_with_retry(&["pubsub", "list", PUBSUB_SERVICE], "").await, "n1\tNews\n");
         node("purge", &[]).await.expect_success();
-        assert!(!to_xml(&pubsub(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
+        assert!(!to_xml(&send_pubsub_iq(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
         node("delete", &[]).await.expect_success();
         assert!(node("show", &[]).await.stderr.contains("there is no node"));
 

@@ -69,21 +69,21 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     rooms.start_sending(Duration::from_millis(200));
     for series in POSITIVE_SERIES {
         let query = format!("max(max_over_time({series}[5m])) > 0");
-        until(&query, async || prometheus.values(&query).await.pop()).await;
+        until(&query, async || prometheus.query_values(&query).await.pop()).await;
     }
     let [panels, annotations] = dashboard_queries();
-    let alerts = prometheus.alerts().await;
+    let alerts = prometheus.alert_rules().await;
     assert!(panels.len() > 100 && alerts.len() > 20);
     // An alert's expression has the form `(query) condition`, and has a result only while it fires.
     let measured = alerts.iter().map(|(_, expression)| &expression[..=expression.rfind(')').expect("a query")]);
     for query in panels.iter().map(String::as_str).chain(measured) {
-        until(&format!("data for {query}"), async || prometheus.values(query).await.pop()).await;
+        until(&format!("data for {query}"), async || prometheus.query_values(query).await.pop()).await;
     }
     for query in annotations.iter().chain(alerts.iter().map(|(_, expression)| expression)) {
-        prometheus.values(query).await;
+        prometheus.query_values(query).await;
     }
     let exemplar = async || {
-        let found = prometheus.api("query_exemplars", "xmpp_server_delivery_duration_seconds_bucket").await;
+        let found = prometheus.call_api("query_exemplars", "xmpp_server_delivery_duration_seconds_bucket").await;
         found[0]["exemplars"][0]["labels"]["trace_id"].as_str().map(str::len)
     };
     assert_eq!(until("an exemplar", exemplar).await, 32);
@@ -93,10 +93,10 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
 
 /// Checks that an alert's expression is false, causes the fault, and waits until it is true.
 async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
-    let (_, expression) = prometheus.alerts().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
-    assert_eq!(prometheus.values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
+    let (_, expression) = prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
+    assert_eq!(prometheus.query_values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
     fault.await;
-    until(alert, async || prometheus.values(&expression).await.pop()).await;
+    until(alert, async || prometheus.query_values(&expression).await.pop()).await;
 }
 
 fn assert_passes_promtool(metrics: &str) {
@@ -125,7 +125,7 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
         assert_alert_fires(&prometheus, "VestaCertificateExpiresSoon", async {
             let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key).unwrap()).unwrap();
             let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
-            let now = prometheus.values("vector(time())").await[0];
+            let now = prometheus.query_values("vector(time())").await[0];
             expiring.not_after = rcgen::date_time_ymd(1970, 1, 3) + Duration::from_secs_f64(now);
             std::fs::write(&files.certificate, expiring.self_signed(&key).unwrap().pem()).unwrap();
         })
@@ -185,7 +185,7 @@ fn metrics_keep_their_names_through_the_collector() {
 
         let names = async |prometheus: &Prometheus| -> BTreeSet<String> {
             let all: BTreeSet<String> =
-                serde_json::from_value(prometheus.api("label/__name__/values", "").await).unwrap();
+                serde_json::from_value(prometheus.call_api("label/__name__/values", "").await).unwrap();
             all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
         };
         assert_eq!(names(&exported).await, names(&direct).await);

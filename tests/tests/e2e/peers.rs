@@ -24,7 +24,7 @@ struct Prosody {
     fingerprint: [u8; 32],
 }
 
-fn script() -> PathBuf {
+fn prosody_script_path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../loadtest/peers/prosody")
 }
 
@@ -48,7 +48,7 @@ impl Prosody {
     async fn start() -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-peer").tempdir().expect("a directory");
         let script_output =
-            run_for_output(Command::new(script()).arg("start").arg(directory.path()).arg("--archive")).await;
+            run_for_output(Command::new(prosody_script_path()).arg("start").arg(directory.path()).arg("--archive")).await;
         let address = script_output.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
         let address = address.and_then(|address| address.parse().ok()).expect("the script prints its address");
         let fingerprint = fingerprint(&directory.path().join("clients.pem")).await;
@@ -63,14 +63,14 @@ impl Prosody {
 
     /// Restarts Prosody with the same data.
     async fn restart(&self) {
-        run_for_output(Command::new(script()).arg("restart").arg(self.directory.path())).await;
+        run_for_output(Command::new(prosody_script_path()).arg("restart").arg(self.directory.path())).await;
     }
 }
 
 impl Drop for Prosody {
     fn drop(&mut self) {
         // Nothing more can be done if it does not stop.
-        let _ = std::process::Command::new(script()).arg("stop").arg(self.directory.path()).status();
+        let _ = std::process::Command::new(prosody_script_path()).arg("stop").arg(self.directory.path()).status();
     }
 }
 
@@ -133,7 +133,7 @@ impl Player {
     }
 }
 
-async fn read_all(mut history: History) -> Vec<String> {
+async fn read_archived_bodies(mut history: History) -> Vec<String> {
     let mut bodies = Vec::new();
     while let Some(Archived { message, stamp, .. }) = within("a page", history.next()).await.expect("an archive") {
         assert!(stamp.is_some(), "an archived message without time");
@@ -142,7 +142,7 @@ async fn read_all(mut history: History) -> Vec<String> {
     bodies
 }
 
-fn numbered(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
+fn numbered_bodies(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
     numbers.map(|number| number.to_string()).collect()
 }
 
@@ -164,8 +164,8 @@ fn prosody_resumes_sessions_whose_connections_were_cut() {
                 romeo.chat("juliet@localhost", &number.to_string()).await;
             }
             let last = numbers.end().to_string();
-            assert_eq!(juliet.read_until(&last).await, numbered(numbers.clone()));
-            assert_eq!(romeo.read_until(&last).await, numbered(numbers));
+            assert_eq!(juliet.read_until(&last).await, numbered_bodies(numbers.clone()));
+            assert_eq!(romeo.read_until(&last).await, numbered_bodies(numbers));
         }
         assert_eq!((juliet.resumptions, romeo.resumptions), (5, 0));
         juliet.client.close().await;
@@ -214,20 +214,20 @@ fn client_pages_through_prosodys_archive() {
         }
         romeo.read_until("25").await;
         let archive = || romeo.client.archive().page_size(7);
-        assert_eq!(read_all(archive().catch_up(None)).await, numbered(1..=25));
-        let mut backwards = read_all(archive().backwards(None)).await;
+        assert_eq!(read_archived_bodies(archive().catch_up(None)).await, numbered_bodies(1..=25));
+        let mut backwards = read_archived_bodies(archive().backwards(None)).await;
         backwards.reverse();
-        assert_eq!(backwards, numbered(1..=25));
+        assert_eq!(backwards, numbered_bodies(1..=25));
         let mut pages = archive().catch_up(None);
         let mut tenth = None;
         for _ in 0..10 {
             tenth = pages.next().await.expect("an archive");
         }
         let tenth = tenth.expect("ten messages");
-        assert_eq!(read_all(archive().catch_up(Some(&tenth.id))).await, numbered(11..=25));
+        assert_eq!(read_archived_bodies(archive().catch_up(Some(&tenth.id))).await, numbered_bodies(11..=25));
         let contact = |name| BareJid::parse(name).expect("a bare JID");
-        assert_eq!(read_all(archive().with(contact("juliet@localhost")).catch_up(None)).await, numbered(1..=25));
-        assert_eq!(read_all(archive().with(contact("tybalt@localhost")).catch_up(None)).await, [""; 0]);
+        assert_eq!(read_archived_bodies(archive().with(contact("juliet@localhost")).catch_up(None)).await, numbered_bodies(1..=25));
+        assert_eq!(read_archived_bodies(archive().with(contact("tybalt@localhost")).catch_up(None)).await, [""; 0]);
         let mut unknown = archive().catch_up(Some("no-such-id"));
         assert!(matches!(unknown.next().await, Err(Error::Refused(_))));
         juliet.client.close().await;

@@ -6,13 +6,13 @@ use vesta_tests::player::Player;
 use vesta_tests::{postgres, run, until};
 
 /// Enough rooms that every router leads the shard of at least one.
-const ROOMS: usize = 12;
+const ROOM_COUNT: usize = 12;
 
 fn address(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-fn room(owner: &str, number: usize) -> String {
+fn room_jid(owner: &str, number: usize) -> String {
     format!("{owner}{number}@rooms.{DOMAIN}")
 }
 
@@ -37,7 +37,7 @@ async fn owner_of_members_only_rooms(access: &Access, name: &str) -> Player {
         ns::MUC_OWNER,
         fields.concat()
     );
-    for room in (0..ROOMS).map(|number| room(name, number)) {
+    for room in (0..ROOM_COUNT).map(|number| room_jid(name, number)) {
         join(&mut owner, &room).await;
         assert_eq!(owner.send_iq(&format!("type='set' to='{room}'"), &form).await.attribute("type"), Some("result"));
     }
@@ -46,7 +46,7 @@ async fn owner_of_members_only_rooms(access: &Access, name: &str) -> Player {
 
 async fn assert_recreated_account_cannot_join(access: &Access, name: &str) {
     let mut newcomer = new_user(access, name).await;
-    for room in (0..ROOMS).map(|number| room(name, number)) {
+    for room in (0..ROOM_COUNT).map(|number| room_jid(name, number)) {
         let answer = join(&mut newcomer, &room).await;
         assert!(format!("{answer:?}").contains("registration-required"), "{answer:?}");
     }

@@ -219,7 +219,7 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
             cluster.routers[lost].process.kill().await;
             std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("the Raft log exists");
         }
-        let leads_nothing = async || (cluster.routers[SURVIVING_ROUTER].led_shards().await == Some(0)).then_some(());
+        let leads_nothing = async || (cluster.routers[SURVIVING_ROUTER].led_shard_count().await == Some(0)).then_some(());
         until("the last router to lose its leaderships", leads_nothing).await;
         let log_offset = LOST_ROUTERS.map(|lost| cluster.routers[lost].process.log().len());
         LOST_ROUTERS.iter().for_each(|lost| cluster.routers[*lost].restart());
@@ -228,13 +228,13 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
             let waits = async || log()[log_offset..].contains("waiting to be admitted").then_some(());
             until("a router without data to wait for admission", waits).await;
         }
-        let count_before = workload.acked();
+        let count_before = workload.acked_count();
         for router in &mut cluster.routers {
             router.process.kill().await;
         }
         let aborted = recover(&cluster.routers[LOST_ROUTERS[0]], "yes\n").await;
         assert!(aborted.stderr.contains("nothing was changed"), "{aborted:?}");
-        assert_eq!(workload.acked(), count_before, "a message was acked without a quorum");
+        assert_eq!(workload.acked_count(), count_before, "a message was acked without a quorum");
         let done = recover(&cluster.routers[LOST_ROUTERS[0]], "recover\n").await.expect_success();
         assert!(done.contains("all clients log in again"), "{done}");
 

@@ -12,7 +12,7 @@ use vesta_tests::{run, within};
 
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
 /// reserve. Without limits, the data sent would take many times as much.
-const MEMORY_GROWTH_MAX: u64 = 96 * 1024 * 1024;
+const MEMORY_GROWTH_BYTES_MAX: u64 = 96 * 1024 * 1024;
 
 fn address(name: &str) -> String {
     format!("{name}@{DOMAIN}")
@@ -33,7 +33,7 @@ async fn start_with_bystander() -> (Single, Player) {
     (single, juliet)
 }
 
-fn condition(element: &Element) -> Option<&str> {
+fn error_condition(element: &Element) -> Option<&str> {
     let error =
         if element.name() == "error" { Some(element) } else { element.children().find(|it| it.name() == "error") };
     error?.children().next().map(Element::name)
@@ -48,7 +48,7 @@ fn t2_a_stanza_nested_5000_deep_ends_one_stream() {
             let nested = "<a>".repeat(depth);
             tybalt.try_send(&format!("<message to='{}'>{nested}", juliet.address())).await;
             let rest = tybalt.receive_until_closed().await;
-            assert_eq!(rest.last().and_then(condition), Some("policy-violation"), "{rest:?}");
+            assert_eq!(rest.last().and_then(error_condition), Some("policy-violation"), "{rest:?}");
         }
         juliet.ping().await;
         assert!(single.process.is_running());
@@ -74,7 +74,7 @@ fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
             let mut tybalt = log_in(&single, "tybalt", "street").await;
             tybalt.try_send(input).await;
             let rest = tybalt.receive_until_closed().await;
-            assert!(rest.last().is_some_and(|it| condition(it).is_some()), "{input}: {rest:?}");
+            assert!(rest.last().is_some_and(|it| error_condition(it).is_some()), "{input}: {rest:?}");
         }
         juliet.ping().await;
         assert!(single.process.is_running());
@@ -93,7 +93,7 @@ fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
         }
         juliet.ping().await;
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MEMORY_GROWTH_MAX, "the server has grown by {grown} bytes");
+        assert!(grown < MEMORY_GROWTH_BYTES_MAX, "the server has grown by {grown} bytes");
     });
 }
 
@@ -109,7 +109,7 @@ async fn send_oversized_stanzas(single: &Single) {
     for client in &mut clients {
         client.try_send(&"a".repeat(200_000)).await;
         let rest = client.receive_until_closed().await;
-        assert_eq!(rest.last().and_then(condition), Some("policy-violation"), "{rest:?}");
+        assert_eq!(rest.last().and_then(error_condition), Some("policy-violation"), "{rest:?}");
     }
 }
 
@@ -158,7 +158,7 @@ fn t10_connection_churn_does_not_leak_memory() {
         churn_connections(&single, 2_000).await;
         juliet.ping().await;
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MEMORY_GROWTH_MAX / 4, "the server has grown by {grown} bytes");
+        assert!(grown < MEMORY_GROWTH_BYTES_MAX / 4, "the server has grown by {grown} bytes");
     });
 }
 
@@ -224,7 +224,7 @@ fn t11_login_attempts_per_stream_are_limited() {
             match tybalt.receive().await {
                 Incoming::Element(it) if it.name() == "failure" => failures += 1,
                 Incoming::Element(it) if it.name() == "features" => {}
-                Incoming::Element(it) => assert_eq!(condition(&it), Some("policy-violation"), "{it:?}"),
+                Incoming::Element(it) => assert_eq!(error_condition(&it), Some("policy-violation"), "{it:?}"),
                 Incoming::Header { .. } | Incoming::StreamEnd => {}
                 Incoming::ConnectionEnd => break,
             }
@@ -245,8 +245,8 @@ fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
             assert_eq!(known, unknown, "{mechanism}");
         }
         // A nonexistent account has a stable salt, like an existing one.
-        assert_eq!(salt(&single, "nobody").await, salt(&single, "nobody").await);
-        assert_ne!(salt(&single, "nobody").await, salt(&single, "nobody-else").await);
+        assert_eq!(fetch_scram_salt(&single, "nobody").await, fetch_scram_salt(&single, "nobody").await);
+        assert_ne!(fetch_scram_salt(&single, "nobody").await, fetch_scram_salt(&single, "nobody-else").await);
     });
 }
 
@@ -261,17 +261,17 @@ async fn failed_login_replies(single: &Single, mechanism: &str, user: &str) -> V
     player.open_stream().await;
     player.receive_element().await;
     let first = if mechanism == "PLAIN" { format!("\0{user}\0wrong") } else { format!("n,,n={user},r=client") };
-    player.send(&auth(mechanism, &first)).await;
+    player.send(&sasl_auth_xml(mechanism, &first)).await;
     let mut replies = Vec::new();
     let mut answer = player.receive_element().await;
     if answer.name() == "challenge" {
-        let challenge = decode(&answer.text());
+        let challenge = decode_base64(&answer.text());
         let shape: Vec<_> = challenge.split(',').map(|part| (part.chars().next(), part.len())).collect();
         let iterations = challenge.split(',').find(|part| part.starts_with("i="));
         replies.push(format!("{shape:?} {iterations:?}"));
         let nonce = challenge.split(',').next().unwrap_or_default();
-        let proof = encode(&"p".repeat(digest_bytes(mechanism)));
-        let last = encode(&format!("c=biws,{nonce},p={proof}"));
+        let proof = encode_base64(&"p".repeat(digest_length(mechanism)));
+        let last = encode_base64(&format!("c=biws,{nonce},p={proof}"));
         player.send(&format!("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{last}</response>")).await;
         answer = player.receive_element().await;
     }
@@ -279,18 +279,18 @@ async fn failed_login_replies(single: &Single, mechanism: &str, user: &str) -> V
     replies
 }
 
-async fn salt(single: &Single, user: &str) -> String {
+async fn fetch_scram_salt(single: &Single, user: &str) -> String {
     let mut player = Player::new(user, single.access.client(&address(user), 0));
     player.connect().await;
     player.start_tls().await;
     player.open_stream().await;
     player.receive_element().await;
-    player.send(&auth("SCRAM-SHA-1", &format!("n,,n={user},r=client"))).await;
-    let challenge = decode(&player.receive_element().await.text());
+    player.send(&sasl_auth_xml("SCRAM-SHA-1", &format!("n,,n={user},r=client"))).await;
+    let challenge = decode_base64(&player.receive_element().await.text());
     challenge.split(',').find(|part| part.starts_with("s=")).expect("a salt").to_owned()
 }
 
-fn digest_bytes(mechanism: &str) -> usize {
+fn digest_length(mechanism: &str) -> usize {
     match mechanism {
         "SCRAM-SHA-1" => 20,
         "SCRAM-SHA-256" => 32,
@@ -298,16 +298,16 @@ fn digest_bytes(mechanism: &str) -> usize {
     }
 }
 
-fn auth(mechanism: &str, initial: &str) -> String {
-    format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='{mechanism}'>{}</auth>", encode(initial))
+fn sasl_auth_xml(mechanism: &str, initial: &str) -> String {
+    format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='{mechanism}'>{}</auth>", encode_base64(initial))
 }
 
-fn encode(text: &str) -> String {
+fn encode_base64(text: &str) -> String {
     use base64::Engine;
     base64::prelude::BASE64_STANDARD.encode(text)
 }
 
-fn decode(text: &str) -> String {
+fn decode_base64(text: &str) -> String {
     use base64::Engine;
     String::from_utf8(base64::prelude::BASE64_STANDARD.decode(text).expect("base64")).expect("plain text")
 }
@@ -333,7 +333,7 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
         }
         cluster.access.ctl_with_retry(&["user", "passwd", &account], &format!("{canary}-2\n")).await;
         cluster.wait_until_ready().await;
-        let encoded = encode(&format!("\0romeo\0{canary}"));
+        let encoded = encode_base64(&format!("\0romeo\0{canary}"));
         for node in cluster.nodes() {
             let log = node.process.log();
             assert!(!log.is_empty(), "{} logs nothing", node.name);
@@ -394,12 +394,12 @@ fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
         romeo.start_tls().await;
         romeo.open_stream().await;
         romeo.receive_element().await;
-        romeo.send(&auth("PLAIN", &format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD))).await;
+        romeo.send(&sasl_auth_xml("PLAIN", &format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD))).await;
         assert_eq!(romeo.receive_element().await.name(), "success");
         romeo.stream().restart();
         romeo.try_send(&stream_header(&other)).await;
         let rest = romeo.receive_until_closed().await;
-        assert!(rest.last().is_some_and(|it| condition(it).is_some()), "{rest:?}");
+        assert!(rest.last().is_some_and(|it| error_condition(it).is_some()), "{rest:?}");
     });
 }
 
@@ -446,7 +446,7 @@ fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
         romeo.ping().await;
         assert!(single.process.is_running());
         let grown = single.process.resident_bytes().saturating_sub(before);
-        assert!(grown < MEMORY_GROWTH_MAX, "the server has grown by {grown} bytes");
+        assert!(grown < MEMORY_GROWTH_BYTES_MAX, "the server has grown by {grown} bytes");
         log_in(&single, "tybalt", "street").await.ping().await;
         non_reader.drop_connection();
     });

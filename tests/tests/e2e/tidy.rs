@@ -42,7 +42,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vesta-xmpp", ""),
 ];
 
-fn metadata() -> Value {
+fn cargo_metadata() -> Value {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let output = std::process::Command::new(cargo)
         .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
@@ -55,7 +55,7 @@ fn metadata() -> Value {
 
 /// Every workspace crate with two sets of dependencies: normal and build dependencies, and test-only dependencies.
 fn workspace_dependencies() -> BTreeMap<String, [BTreeSet<String>; 2]> {
-    let metadata = metadata();
+    let metadata = cargo_metadata();
     let packages = metadata["packages"].as_array().expect("a list").iter();
     packages
         .map(|package| {

@@ -11,7 +11,7 @@ use vesta_tests::{postgres, run, until};
 
 const BODY: &str = "wherefore art thou";
 
-async fn start(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
+async fn start_traced_cluster(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
     let settings = format!(
         "[telemetry]\notlp = 'http://{}'\ntrace_ratio = {ratio:?}\ntrace_slow_after = '{slow_after}'",
         receiver.grpc
@@ -36,7 +36,7 @@ async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> Player {
     Player::online(name, cluster.access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
-async fn chat(sender: &mut Player, to: &str, kind: &str, recipient: &mut Player) {
+async fn deliver_message(sender: &mut Player, to: &str, kind: &str, recipient: &mut Player) {
     sender.send(&format!("<message to='{to}' type='{kind}'><body>{BODY}</body></message>")).await;
     recipient.wait_for("the message", |it| it.child(ns::CLIENT, "body").is_some()).await;
 }
@@ -58,7 +58,7 @@ async fn wait_for_trace(receiver: &Receiver, root: &str, reason: &str, steps: &[
     .await
 }
 
-fn nodes(trace: &[Span]) -> BTreeSet<&str> {
+fn node_names(trace: &[Span]) -> BTreeSet<&str> {
     trace.iter().map(|span| span.node.as_str()).collect()
 }
 
@@ -68,13 +68,13 @@ const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient
 fn message_login_and_room_message_each_form_one_trace_across_processes() {
     run(async {
         let receiver = Receiver::start().await;
-        let cluster = start(&receiver, 1.0, "1 h").await;
+        let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
         let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
-        assert_eq!(nodes(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
+        assert_eq!(node_names(&wait_for_trace(&receiver, "login", "ratio", &["authenticate", "bind"]).await).len(), 2);
 
-        chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+        deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
         let trace = wait_for_trace(&receiver, "message", "ratio", &MESSAGE_SPANS).await;
-        assert!(nodes(&trace).len() >= 3, "{trace:#?}");
+        assert!(node_names(&trace).len() >= 3, "{trace:#?}");
 
         let room = format!("ball@rooms.{DOMAIN}");
         for (player, nick) in [(&mut romeo, "r"), (&mut juliet, "j")] {
@@ -83,9 +83,9 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
             let form = format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'/></query>", ns::MUC_OWNER);
             player.send_iq(&format!("type='set' to='{room}'"), &form).await;
         }
-        chat(&mut romeo, &room, "groupchat", &mut juliet).await;
+        deliver_message(&mut romeo, &room, "groupchat", &mut juliet).await;
         let room_nodes =
-            async || nodes(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
+            async || node_names(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
         until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
 
         let spans = receiver.received().spans.clone();
@@ -99,10 +99,10 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
 fn without_sampling_only_failed_and_requested_traces_are_exported() {
     run(async {
         let receiver = Receiver::start().await;
-        let cluster = start(&receiver, 0.0, "1 h").await;
+        let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
         let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
         let address = format!("juliet@{DOMAIN}");
-        chat(&mut romeo, &address, "chat", &mut juliet).await;
+        deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
 
         romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
         let failed = wait_for_trace(&receiver, "message", "failed", &["sender's shard"]).await;
@@ -112,7 +112,7 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
         cluster.access.ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
         let mut cluster = cluster;
         cluster.managers[0].process.wait_for_log("tracing an account").await;
-        chat(&mut romeo, &address, "chat", &mut juliet).await;
+        deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
         wait_for_trace(&receiver, "message", "on_demand", &MESSAGE_SPANS).await;
     });
 }
@@ -122,9 +122,9 @@ fn slow_message_is_traced_without_being_sampled() {
     run(async {
         let receiver = Receiver::start().await;
         // With a threshold of zero, every message counts as slow.
-        let cluster = start(&receiver, 0.0, "0 s").await;
+        let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
         let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
-        chat(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
+        deliver_message(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", &mut juliet).await;
         wait_for_trace(&receiver, "message", "slow", &MESSAGE_SPANS).await;
     });
 }

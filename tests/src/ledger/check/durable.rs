@@ -27,7 +27,7 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
 
 /// Rule C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its
 /// archive.
-pub(super) fn never_delivered(index: &HistoryIndex<'_>) -> Vec<String> {
+pub(super) fn undelivered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let missing = accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received.contains(it));
     missing.map(|test_message| format!("{test_message:?} was acked but never delivered")).collect()
 }

@@ -63,7 +63,7 @@ impl Rule {
     fn violations(self, index: &HistoryIndex<'_>) -> Vec<String> {
         match self {
             Rule::NothingLost => durable::lost_messages(index),
-            Rule::AllDelivered => durable::never_delivered(index),
+            Rule::AllDelivered => durable::undelivered_messages(index),
             Rule::AcksValid => durable::invalid_acks(index),
             Rule::NoDuplicates => once::duplicates(index),
             Rule::InOrder => ordered::reordered_messages(index),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::run;
 
-use super::{Api, OTHER_DOMAIN, console_url, http, options};
+use super::{Api, OTHER_DOMAIN, console_url, http_client, options};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
@@ -38,7 +38,7 @@ fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens() {
         let api = async |grant: &str| Api::new(&server.process, &server.access, grant).await;
         let (expired, other_domain) =
             (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER_DOMAIN}")).await);
-        let anonymous = Api { url: console_url(&server.process), token: String::new(), http: http() };
+        let anonymous = Api { url: console_url(&server.process), token: String::new(), http: http_client() };
         let mut by_role = Vec::new();
         for role in ROLES {
             by_role.push(api(role).await);
@@ -78,7 +78,7 @@ fn a_role_cannot_be_used_to_gain_a_higher_one() {
         let local = Api::new(&server.process, &server.access, &format!("administrator --domain {OTHER_DOMAIN}")).await;
         assert_eq!(local.request(&format!("PUT /users/bob@{OTHER_DOMAIN}/password"), password).await.0, 403);
         local.request_ok("POST /tokens", json!({ "name": "wider", "role": "administrator" })).await;
-        assert_eq!(local.column("/tokens", "domain").await, [OTHER_DOMAIN, OTHER_DOMAIN]);
-        assert_eq!(local.column("/users", "account").await, [format!("bob@{OTHER_DOMAIN}")]);
+        assert_eq!(local.get_field_values("/tokens", "domain").await, [OTHER_DOMAIN, OTHER_DOMAIN]);
+        assert_eq!(local.get_field_values("/users", "account").await, [format!("bob@{OTHER_DOMAIN}")]);
     });
 }

@@ -36,7 +36,7 @@ async fn check_account_commands(api: &Api, access: &Access) {
     assert_eq!(api.request("POST /users", json!({ "account": ROMEO, "password": "x" })).await.0, 409);
     let first = api.get("/users?search=P&limit=2").await;
     let rest =
-        api.column(&format!("/users?search=P&cursor={}", first["next"].as_str().expect("a cursor")), "account").await;
+        api.get_field_values(&format!("/users?search=P&cursor={}", first["next"].as_str().expect("a cursor")), "account").await;
     assert_eq!(rest, [format!("prince@{DOMAIN}")]);
     let paris = format!("/users/paris@{DOMAIN}");
     assert_eq!(api.get(&format!("{paris}/profile")).await["name"], "paris");
@@ -46,22 +46,22 @@ async fn check_account_commands(api: &Api, access: &Access) {
     };
     api.request_ok(&format!("PUT {paris}/lock"), Value::Null).await;
     assert!(!Box::pin(can_log_in()).await);
-    assert_eq!(api.column("/users?locked=true", "status").await, ["locked"]);
+    assert_eq!(api.get_field_values("/users?locked=true", "status").await, ["locked"]);
     api.request_ok(&format!("DELETE {paris}/lock"), Value::Null).await;
     assert!(Box::pin(can_log_in()).await);
     api.request_ok(&format!("PUT {paris}/password"), json!({ "password": "s3cret" })).await;
     api.request_ok(&format!("PUT {paris}/roster/{JULIET}"), json!({ "subscription": "to", "groups": ["Verona"] }))
         .await;
-    assert_eq!(api.column(&format!("{paris}/roster"), "subscription").await, ["to"]);
+    assert_eq!(api.get_field_values(&format!("{paris}/roster"), "subscription").await, ["to"]);
     api.request_ok(&format!("POST /domains/{DOMAIN}/groups"), json!({ "name": "Suitors" })).await;
     api.request_ok(&format!("POST /domains/{DOMAIN}/groups/Suitors/members"), json!({ "accounts": ["paris"] })).await;
-    assert_eq!(api.column(&format!("{paris}/groups"), "name").await, ["Suitors"]);
+    assert_eq!(api.get_field_values(&format!("{paris}/groups"), "name").await, ["Suitors"]);
     api.request_ok(&format!("DELETE {paris}"), Value::Null).await;
     assert_eq!(api.request(&format!("GET {paris}"), Value::Null).await.0, 404);
 }
 
 async fn check_session_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
-    assert_eq!(api.column("/sessions", "session").await, [format!("{JULIET}/pc"), format!("{ROMEO}/pc")]);
+    assert_eq!(api.get_field_values("/sessions", "session").await, [format!("{JULIET}/pc"), format!("{ROMEO}/pc")]);
     api.request_ok("POST /messages", json!({ "to": ROMEO, "body": "<only> you" })).await;
     wait_for_text(romeo, "&lt;only").await;
     api.request_ok("POST /broadcasts", json!({ "body": "to all" })).await;
@@ -69,38 +69,38 @@ async fn check_session_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
     wait_for_text(juliet, "to all").await;
     let publish = "<publish node='eu.siacs.conversations.axolotl.devicelist'><item><list xmlns='urn:x'><device id='42'/></list></item></publish>";
     romeo.send_iq("type='set'", &format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub>")).await;
-    assert_eq!(api.column(&format!("/users/{ROMEO}/devices"), "id").await, ["42"]);
-    let nodes = api.column(&format!("/users/{ROMEO}/nodes"), "node").await;
+    assert_eq!(api.get_field_values(&format!("/users/{ROMEO}/devices"), "id").await, ["42"]);
+    let nodes = api.get_field_values(&format!("/users/{ROMEO}/nodes"), "node").await;
     api.request_ok(&format!("DELETE /users/{ROMEO}/nodes/{}", nodes[0]), Value::Null).await;
-    assert!(api.column(&format!("/users/{ROMEO}/devices"), "id").await.is_empty());
+    assert!(api.get_field_values(&format!("/users/{ROMEO}/devices"), "id").await.is_empty());
 }
 
 async fn check_room_commands(api: &Api, romeo: &mut Player) {
     api.request_ok("POST /rooms", json!({ "room": ROOM, "owner": [JULIET], "title": "Garden" })).await;
-    assert_eq!(api.column("/rooms", "title").await, ["Garden"]);
+    assert_eq!(api.get_field_values("/rooms", "title").await, ["Garden"]);
     romeo.send(&format!("<presence to='{ROOM}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
     wait_for_text(romeo, "<subject").await;
     romeo.send(&format!("<message to='{ROOM}' type='groupchat'><body>What light breaks?</body></message>")).await;
     wait_for_text(romeo, "What light").await;
-    assert_eq!(api.column(&format!("/rooms/{ROOM}/history"), "body").await, ["What light breaks?"]);
-    assert_eq!(api.column(&format!("/rooms/{ROOM}/occupants"), "nick").await, ["Romeo"]);
+    assert_eq!(api.get_field_values(&format!("/rooms/{ROOM}/history"), "body").await, ["What light breaks?"]);
+    assert_eq!(api.get_field_values(&format!("/rooms/{ROOM}/occupants"), "nick").await, ["Romeo"]);
     assert_eq!(api.request(&format!("PUT /rooms/{ROOM}/settings/colour"), json!({ "value": "1" })).await.0, 400);
     api.request_ok(&format!("PUT /rooms/{ROOM}/settings/roomsecret"), json!({ "value": "s3cret" })).await;
     api.request_ok(&format!("DELETE /rooms/{ROOM}/occupants/Romeo"), Value::Null).await;
     wait_for_text(romeo, "code='307'").await;
     api.request_ok(&format!("PUT /rooms/{ROOM}/affiliations/{ROMEO}"), json!({ "affiliation": "outcast" })).await;
-    assert_eq!(api.column(&format!("/rooms/{ROOM}/affiliations"), "affiliation").await, ["owner", "outcast"]);
+    assert_eq!(api.get_field_values(&format!("/rooms/{ROOM}/affiliations"), "affiliation").await, ["owner", "outcast"]);
 }
 
 async fn check_pubsub_commands(api: &Api) {
     let nodes = format!("/domains/{DOMAIN}/nodes");
     api.request_ok(&format!("POST {nodes}"), json!({ "node": "news", "settings": ["title=News"] })).await;
-    assert_eq!(api.column(&nodes, "title").await, ["News"]);
+    assert_eq!(api.get_field_values(&nodes, "title").await, ["News"]);
     api.request_ok(&format!("PUT {nodes}/news/affiliations/{ROMEO}"), json!({ "affiliation": "publisher" })).await;
-    assert!(api.column(&format!("{nodes}/news/affiliations"), "member").await.contains(&ROMEO.into()));
-    assert!(api.column(&format!("{nodes}/news/items"), "id").await.is_empty());
+    assert!(api.get_field_values(&format!("{nodes}/news/affiliations"), "member").await.contains(&ROMEO.into()));
+    assert!(api.get_field_values(&format!("{nodes}/news/items"), "id").await.is_empty());
     api.request_ok(&format!("DELETE {nodes}/news"), Value::Null).await;
-    assert!(api.column(&nodes, "node").await.is_empty());
+    assert!(api.get_field_values(&nodes, "node").await.is_empty());
 }
 
 async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
@@ -110,9 +110,9 @@ async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
         wait_for_text(juliet, body).await;
     }
     romeo.ping().await;
-    let trace = api.column(&format!("/users/{ROMEO}/trace"), "stanza").await.concat();
+    let trace = api.get_field_values(&format!("/users/{ROMEO}/trace"), "stanza").await.concat();
     assert!(trace.contains("<body>…</body>") && !trace.contains("East"), "{trace}");
-    let search = async |query: &str| api.column(&format!("/archive?reason=a+complaint&{query}"), "body").await;
+    let search = async |query: &str| api.get_field_values(&format!("/archive?reason=a+complaint&{query}"), "body").await;
     assert_eq!(
         search(&format!("account={ROMEO}&with={JULIET}&text=sun")).await,
         ["Arise, fair SUN: light", "and Juliet is the sun"]
@@ -131,14 +131,14 @@ async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
 async fn check_statistics_commands(api: &Api) {
     api.request_ok(&format!("POST /domains/{DOMAIN}/analytics/refresh"), Value::Null).await;
     let sum = async |name| {
-        let days = api.column(&format!("/domains/{DOMAIN}/analytics/daily?days=2"), name).await;
+        let days = api.get_field_values(&format!("/domains/{DOMAIN}/analytics/daily?days=2"), name).await;
         days.iter().map(|value| value.parse::<u64>().expect("a number")).sum::<u64>()
     };
     until("the roll-ups", async || (sum("messages").await == 4 && sum("storage").await > 0).then_some(())).await;
     assert!(sum("daily_active").await >= 2 && sum("logins").await >= 2 && sum("new_accounts").await == 4);
-    assert_eq!(api.column(&format!("/domains/{DOMAIN}/analytics/rooms"), "room").await, [ROOM]);
+    assert_eq!(api.get_field_values(&format!("/domains/{DOMAIN}/analytics/rooms"), "room").await, [ROOM]);
     until("the managers' reports", async || (api.get("/cluster/load").await["sessions"] == 2).then_some(())).await;
-    assert!(api.column("/cluster/certificates", "name").await.contains(&DOMAIN.into()));
+    assert!(api.get_field_values("/cluster/certificates", "name").await.contains(&DOMAIN.into()));
     assert_eq!(api.get("/cluster").await["shards_without_leader"], 0);
 }
 

@@ -4,12 +4,12 @@ use reqwest::{RequestBuilder, Response};
 use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, Single};
 use vesta_tests::run;
 
-use super::{console_url, http, options};
+use super::{console_url, http_client, options};
 
 const ANN: &str = "ann@vesta.example";
 
-fn post(url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
-    http().post(url).body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
+fn form_request(url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
+    http_client().post(url).body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
 }
 
 async fn send(request: RequestBuilder) -> Response {
@@ -20,8 +20,8 @@ fn header(response: &Response, name: &str) -> String {
     response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }
 
-fn log_in(url: &str, password: &str) -> RequestBuilder {
-    post(&format!("{url}/login"), &[("account", ANN), ("password", password)])
+fn login_request(url: &str, password: &str) -> RequestBuilder {
+    form_request(&format!("{url}/login"), &[("account", ANN), ("password", password)])
 }
 
 #[test]
@@ -41,22 +41,22 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
             "/assets/%2e%2e/users",
             "/setup/..%2fusers",
         ] {
-            let response = send(http().get(format!("{url}{path}"))).await;
+            let response = send(http_client().get(format!("{url}{path}"))).await;
             assert_eq!(response.status(), 401, "{path}");
             let policy = header(&response, "content-security-policy");
             assert!(policy.contains("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
         }
-        let set_cookie = header(&send(log_in(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
+        let set_cookie = header(&send(login_request(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
         assert!(
             ["HttpOnly", "SameSite=Strict", "Secure"].iter().all(|attribute| set_cookie.contains(attribute)),
             "{set_cookie}"
         );
         let cookie = set_cookie.split(';').next().unwrap();
-        let get = async |path: &str| send(http().get(format!("{url}{path}")).header("cookie", cookie)).await;
+        let get = async |path: &str| send(http_client().get(format!("{url}{path}")).header("cookie", cookie)).await;
         let page = get("/run/user.add?account=eve@vesta.example&password=x").await.text().await.unwrap();
         let token = page.split("name=\"_csrf\" value=\"").nth(1).unwrap().split('"').next().unwrap();
         let add = async |token, origin: &str| {
-            let request = post(
+            let request = form_request(
                 &format!("{url}/run/user.add"),
                 &[("_csrf", token), ("account", "eve@vesta.example"), ("password", "x")],
             );
@@ -67,7 +67,7 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
         assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await.trim(), ANN);
         assert_eq!(add(token, &url).await, 303);
         assert_eq!(
-            send(post(&format!("{url}/logout"), &[("_csrf", token)]).header("cookie", cookie)).await.status(),
+            send(form_request(&format!("{url}/logout"), &[("_csrf", token)]).header("cookie", cookie)).await.status(),
             303
         );
         assert_eq!(get("/users").await.status(), 401);
@@ -86,15 +86,15 @@ fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
             ("password", PASSWORD),
             ("repeated", PASSWORD),
         ];
-        let cookie = header(&send(post(&format!("{}/setup", urls[1]), &fields)).await, "set-cookie");
-        assert_eq!(send(post(&format!("{}/setup", urls[0]), &fields)).await.status(), 401, "the link works once");
+        let cookie = header(&send(form_request(&format!("{}/setup", urls[1]), &fields)).await, "set-cookie");
+        assert_eq!(send(form_request(&format!("{}/setup", urls[0]), &fields)).await.status(), 401, "the link works once");
         let status =
-            async |url: &str| send(http().get(format!("{url}/cluster")).header("cookie", &cookie)).await.status();
+            async |url: &str| send(http_client().get(format!("{url}/cluster")).header("cookie", &cookie)).await.status();
         assert_eq!(status(&urls[2]).await, 200);
         for attempt in 0..10 {
-            assert_eq!(send(log_in(&urls[attempt % 3], "wrong")).await.status(), 401);
+            assert_eq!(send(login_request(&urls[attempt % 3], "wrong")).await.status(), 401);
         }
-        assert_eq!(send(log_in(&urls[1], PASSWORD)).await.status(), 429);
+        assert_eq!(send(login_request(&urls[1], PASSWORD)).await.status(), 429);
         let warnings =
             cluster.access.ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
         assert!(cluster.routers.iter().all(|router| warnings.contains(&router.name)), "{warnings}");

@@ -11,10 +11,10 @@ use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, Options, PASSWORD, S
 use vesta_tests::process::{Process, vesta};
 use vesta_tests::{run, until, within};
 
-use super::{Api, console_url, http, options};
+use super::{Api, console_url, http_client, options};
 
 const ANN: &str = "ann@vesta.example";
-const BEHIND_PROXY: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
+const TRUSTED_PROXY_SETTING: &str = "clients.trusted_proxies = ['127.0.0.1']\n";
 const LIVENESS_REQUEST: &str = "GET /plugins/restapi/v1/system/liveness HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
 fn console_address(process: &Process) -> SocketAddr {
@@ -22,18 +22,18 @@ fn console_address(process: &Process) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
 
-fn form(fields: &[(&str, &str)]) -> String {
+fn encode_form(fields: &[(&str, &str)]) -> String {
     url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish()
 }
 
 /// Tries to log in with a wrong password, as a proxy that forwards for the address `client`.
 async fn try_wrong_password(http: &reqwest::Client, url: &str, client: &str, account: &str) -> StatusCode {
-    let request = http.post(format!("{url}/login")).body(form(&[("account", account), ("password", "wrong")]));
+    let request = http.post(format!("{url}/login")).body(encode_form(&[("account", account), ("password", "wrong")]));
     request.header("x-forwarded-for", client).send().await.expect("a response").status()
 }
 
 /// Connects from 127.0.0.`source`.
-async fn connect(source: u8, to: SocketAddr) -> TcpStream {
+async fn connect_from(source: u8, to: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, source], 0).into()).expect("a loopback address");
     socket.connect(to).await.expect("the listener is open")
@@ -52,8 +52,8 @@ async fn response_status(stream: &mut TcpStream, request: &str) -> Option<u16> {
 #[test]
 fn all_notations_of_an_ip_address_share_one_login_throttle() {
     run(async {
-        let server = Single::start_with(&options(BEHIND_PROXY)).await;
-        let (http, url) = (http(), console_url(&server.process));
+        let server = Single::start_with(&options(TRUSTED_PROXY_SETTING)).await;
+        let (http, url) = (http_client(), console_url(&server.process));
         let ipv6 =
             ["2001:db8:1:2::1", "[2001:db8:1:2::2]:4711", "[2001:db8:1:2:ffff::3]", "192.0.2.9, 2001:db8:1:2::4"];
         let ipv4 = ["192.0.2.7", "::ffff:192.0.2.7", "192.0.2.7:4711", "[::ffff:192.0.2.7]:1, ::ffff:127.0.0.1"];
@@ -76,10 +76,10 @@ fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
         let secret = directory.path().join("secret");
         std::fs::write(&secret, "right").unwrap();
         let settings = format!(
-            "{BEHIND_PROXY}limits.failed_logins = 12\nlimits.exempt = ['2001:db8:e::/48']\nconsole.openfire_secret_file = {secret:?}"
+            "{TRUSTED_PROXY_SETTING}limits.failed_logins = 12\nlimits.exempt = ['2001:db8:e::/48']\nconsole.openfire_secret_file = {secret:?}"
         );
         let server = Single::start_with(&options(&settings)).await;
-        let (http, url) = (http(), console_url(&server.process));
+        let (http, url) = (http_client(), console_url(&server.process));
         let get = async |path: &str, client: String| {
             let request = http.get(format!("{url}{path}")).header("authorization", "wrong");
             request.header("x-forwarded-for", client).send().await.unwrap().status()
@@ -105,14 +105,14 @@ fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
 #[test]
 fn one_address_cannot_take_all_connections() {
     run(async {
-        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.exempt = ['127.0.0.4']"))).await;
+        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['127.0.0.4']"))).await;
         let address = console_address(&server.process);
         let mut open_connections = Vec::new();
         for number in 1..=65 {
             let expected = (number <= 64).then_some(200);
             let header = format!("PROXY TCP6 2001:db8::{number} 2001:db8:f::1 1 2\r\n");
             for (source, header, expected) in [(2, "", expected), (1, &header, expected), (4, "", Some(200))] {
-                let mut stream = connect(source, address).await;
+                let mut stream = connect_from(source, address).await;
                 assert_eq!(
                     response_status(&mut stream, &format!("{header}{LIVENESS_REQUEST}")).await,
                     expected,
@@ -121,10 +121,10 @@ fn one_address_cannot_take_all_connections() {
                 open_connections.push(stream);
             }
         }
-        assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
+        assert_eq!(response_status(&mut connect_from(3, address).await, LIVENESS_REQUEST).await, Some(200));
         open_connections.clear();
         until("the address to be below its limit", async || {
-            response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await
+            response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await
         })
         .await;
     });
@@ -133,14 +133,14 @@ fn one_address_cannot_take_all_connections() {
 #[test]
 fn pending_proxied_requests_count_against_the_clients_connection_limit() {
     run(async {
-        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.connections_per_address = 2"))).await;
+        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.connections_per_address = 2"))).await;
         let (address, mut open_connections) = (console_address(&server.process), Vec::new());
         for (client, expected) in [("2001:db8::1", 100), ("2001:db8::2", 100), ("2001:db8::3", 429), ("192.0.2.7", 100)]
         {
             let head = format!(
                 "POST /login HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {client}\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"
             );
-            let mut stream = connect(1, address).await;
+            let mut stream = connect_from(1, address).await;
             assert_eq!(response_status(&mut stream, &head).await, Some(expected), "{client}");
             open_connections.push(stream);
         }
@@ -152,20 +152,20 @@ fn connections_beyond_the_rate_are_closed() {
     run(async {
         let server = Single::start_with(&options("limits.connections_per_second = 0.1")).await;
         let address = console_address(&server.process);
-        assert_eq!(response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await, Some(200));
+        assert_eq!(response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await, Some(200));
         until("a refusal", async || {
-            response_status(&mut connect(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(())
+            response_status(&mut connect_from(2, address).await, LIVENESS_REQUEST).await.is_none().then_some(())
         })
         .await;
-        assert_eq!(response_status(&mut connect(3, address).await, LIVENESS_REQUEST).await, Some(200));
+        assert_eq!(response_status(&mut connect_from(3, address).await, LIVENESS_REQUEST).await, Some(200));
     });
 }
 
 #[test]
 fn a_banned_address_can_only_list_and_lift_bans() {
     run(async {
-        let server = Single::start_with(&options(&format!("{BEHIND_PROXY}limits.exempt = ['192.0.2.7']"))).await;
-        let (http, url) = (http(), console_url(&server.process));
+        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['192.0.2.7']"))).await;
+        let (http, url) = (http_client(), console_url(&server.process));
         let api = Api::new(&server.process, &server.access, "operator").await;
         for address in ["2001:db8::1", "192.0.2.7", "127.0.0.2", "127.0.0.1"] {
             server.access.ctl_with_retry(&["ban", "add", address], "").await;
@@ -174,7 +174,7 @@ fn a_banned_address_can_only_list_and_lift_bans() {
             assert_eq!(try_wrong_password(&http, &url, client, ANN).await, expected, "{client}");
         }
         assert_eq!(
-            response_status(&mut connect(2, console_address(&server.process)).await, LIVENESS_REQUEST).await,
+            response_status(&mut connect_from(2, console_address(&server.process)).await, LIVENESS_REQUEST).await,
             Some(403)
         );
         assert_eq!(api.request("GET /domains", Value::Null).await.0, 403);
@@ -192,7 +192,7 @@ fn automatic_ban_also_applies_to_the_console() {
         assert!(vesta_client::Client::connect(config).await.is_err());
         let address = console_address(&server.process);
         until("the ban", async || {
-            response_status(&mut connect(1, address).await, LIVENESS_REQUEST).await.filter(|it| *it == 403)
+            response_status(&mut connect_from(1, address).await, LIVENESS_REQUEST).await.filter(|it| *it == 403)
         })
         .await;
     });
@@ -256,16 +256,16 @@ fn dedicated_https_certificate_gives_https_setup_link_and_secure_cookies() {
             own.certificate, own.key
         );
         let server = Single::start_with(&Options::with_overrides(&settings)).await;
-        let mut silent = connect(1, console_address(&server.process)).await;
+        let mut silent = connect_from(1, console_address(&server.process)).await;
         let (https, url) = (client_trusting(&own.certificate, "localhost").unwrap(), console_url(&server.process));
         let link = server.access.ctl_with_retry(&["console", "setup"], "").await;
         assert!(link.starts_with("https://localhost:") && link.starts_with(&url), "{link}");
         let token = link.trim().split_once('=').unwrap().1;
-        let fields = form(&[("token", token), ("account", ANN), ("password", PASSWORD), ("repeated", PASSWORD)]);
+        let fields = encode_form(&[("token", token), ("account", ANN), ("password", PASSWORD), ("repeated", PASSWORD)]);
         let cookie = |response: reqwest::Response| response.headers()["set-cookie"].to_str().unwrap().to_owned();
         let secure = cookie(https.post(format!("{url}/setup")).body(fields.clone()).send().await.unwrap());
         assert_eq!(secure.matches("; Secure").count(), 1, "{secure}");
-        let insecure = cookie(http().post(format!("http://{plain}/login")).body(fields).send().await.unwrap());
+        let insecure = cookie(http_client().post(format!("http://{plain}/login")).body(fields).send().await.unwrap());
         assert!(!insecure.contains("Secure"), "{insecure}");
 
         Certificate::generate_for(directory.path(), vec!["localhost".into()]);

@@ -33,7 +33,7 @@ pub fn console_url(process: &Process) -> String {
     line.split('"').nth(1).expect("a URL").to_owned()
 }
 
-fn http() -> reqwest::Client {
+fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().expect("a client")
 }
 
@@ -49,7 +49,7 @@ impl Api {
     async fn new(process: &Process, access: &Access, grant: &str) -> Self {
         let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
         let issued: Value = serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON");
-        Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http() }
+        Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http_client() }
     }
 
     /// Sends a request and returns its status and JSON body. `route` is a method and a path, such as `GET /users`.
@@ -74,7 +74,7 @@ impl Api {
     }
 
     /// Fetches a list and returns the field `name` of each item.
-    async fn column(&self, path: &str, name: &str) -> Vec<String> {
+    async fn get_field_values(&self, path: &str, name: &str) -> Vec<String> {
         let page = self.get(path).await;
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         page["items"].as_array().expect("a list").iter().map(|item| text(&item[name])).collect()

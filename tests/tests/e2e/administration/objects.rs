@@ -106,7 +106,7 @@ async fn check_lists(api: &Api) {
     }
     let names = async |path: String, field: &str| {
         Vec::from_iter(
-            api.column(&path, field).await.iter().map(|it| it.split('@').next().unwrap_or_default().to_owned()),
+            api.get_field_values(&path, field).await.iter().map(|it| it.split('@').next().unwrap_or_default().to_owned()),
         )
     };
     for (path, field) in [
@@ -169,7 +169,7 @@ fn ctl_runs_the_same_command_with_and_without_json() {
                 ("invite.create", format!("invite create {DOMAIN}")),
             ] {
                 ctl(&format!("{json}{line}")).await;
-                assert_eq!(api.column("/audit?limit=1", "command").await, [command]);
+                assert_eq!(api.get_field_values("/audit?limit=1", "command").await, [command]);
             }
         }
         for domain in [DOMAIN.into(), format!("rooms.{DOMAIN}")] {

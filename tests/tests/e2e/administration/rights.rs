@@ -7,7 +7,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, Single};
 use vesta_tests::process::vesta;
 use vesta_tests::run;
 
-use super::{Api, OTHER_DOMAIN, console_url, http, options};
+use super::{Api, OTHER_DOMAIN, console_url, http_client, options};
 use crate::plugins::ctl;
 
 const ANN: &str = "ann@vesta.example";
@@ -15,7 +15,7 @@ const ANN: &str = "ann@vesta.example";
 /// Logs in to the console, and returns the cookie and an API token that was created there.
 async fn log_in(url: &str) -> (String, Api) {
     let post = |path: &str, fields: &[(&str, &str)]| {
-        http()
+        http_client()
             .post(format!("{url}{path}"))
             .body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
     };
@@ -25,12 +25,12 @@ async fn log_in(url: &str) -> (String, Api) {
     let page = async |request: reqwest::RequestBuilder| {
         request.header("cookie", &cookie).send().await.expect("a response").text().await.expect("text")
     };
-    let form = page(http().get(format!("{url}/run/token.create"))).await;
+    let form = page(http_client().get(format!("{url}/run/token.create"))).await;
     let csrf = &form.split_once("name=\"_csrf\" value=\"").expect("a form").1[..64];
     let created =
         page(post("/run/token.create", &[("_csrf", csrf), ("name", "mine"), ("role", "administrator")])).await;
     let token = created[created.find("vesta_").expect("a token")..][..70].to_owned();
-    (cookie, Api { url: url.into(), token, http: http() })
+    (cookie, Api { url: url.into(), token, http: http_client() })
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
                     .ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
                     .await;
             }
-            let page = http().get(format!("{url}/users")).header("cookie", cookie).send().await.unwrap();
+            let page = http_client().get(format!("{url}/users")).header("cookie", cookie).send().await.unwrap();
             assert_eq!(page.status(), expected, "{commands:?}");
             assert_eq!(api.request("GET /users", Value::Null).await.0, expected, "{commands:?}");
         }
@@ -71,10 +71,10 @@ fn child_token_expires_and_is_revoked_with_its_parent() {
             chain.push(Api {
                 url: chain[0].url.clone(),
                 token: issued["token"].as_str().unwrap().into(),
-                http: http(),
+                http: http_client(),
             });
         }
-        assert_eq!(chain[0].column("/tokens", "expires").await, [first["expires"].as_str().unwrap(); 8]);
+        assert_eq!(chain[0].get_field_values("/tokens", "expires").await, [first["expires"].as_str().unwrap(); 8]);
         ctl(&server.access, &format!("token revoke {}", first["id"].as_str().unwrap())).await;
         for api in &chain {
             assert_eq!(api.request("GET /users", Value::Null).await.0, 401);

@@ -23,7 +23,7 @@ fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
         for router in &cluster.routers {
             let api = Api::new(&router.process, &cluster.access, "viewer").await;
             until("the domain at each router", async || {
-                api.column("/domains", "name").await.contains(&"new.example".into()).then_some(())
+                api.get_field_values("/domains", "name").await.contains(&"new.example".into()).then_some(())
             })
             .await;
         }
@@ -41,7 +41,7 @@ fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
 
         api.request_ok(&format!("DELETE /cluster/managers/{}", cluster.managers[0].name), Value::Null).await;
         assert!(cluster.managers[0].process.wait_for_exit().await.success());
-        assert_eq!(api.column("/cluster/routers", "status").await, ["ready"; 3]);
+        assert_eq!(api.get_field_values("/cluster/routers", "status").await, ["ready"; 3]);
     });
 }
 
@@ -54,7 +54,7 @@ fn bans_work_without_redis_and_settings_survive_a_restart_command() {
         let connects = async || Client::connect(server.access.client(&format!("romeo@{DOMAIN}"), 0)).await.is_ok();
         server.access.ctl_with_retry(&["ban", "add", "127.0.0.1"], "").await;
         until("the ban", async || (!connects().await).then_some(())).await;
-        assert_eq!(api.column("/bans", "source").await, ["administrator"]);
+        assert_eq!(api.get_field_values("/bans", "source").await, ["administrator"]);
         api.request_ok("DELETE /bans/127.0.0.1", Value::Null).await;
         until("its end", async || connects().await.then_some(())).await;
 

@@ -6,16 +6,16 @@ use vesta_tests::run;
 
 use super::{new_user, options, to_xml, wait_for_text};
 
-const COMMANDS: &str = "http://jabber.org/protocol/commands";
+const COMMANDS_NS: &str = "http://jabber.org/protocol/commands";
 
 /// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is only started.
-async fn execute(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]>) -> String {
+async fn execute_ad_hoc_command(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]>) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let form = fields.map(|fields| {
         format!("<x xmlns='jabber:x:data' type='submit'>{}</x>", String::from_iter(fields.iter().map(field)))
     });
     let command = format!(
-        "<command xmlns='{COMMANDS}' node='http://jabber.org/protocol/admin#{name}'>{}</command>",
+        "<command xmlns='{COMMANDS_NS}' node='http://jabber.org/protocol/admin#{name}'>{}</command>",
         form.unwrap_or_default()
     );
     to_xml(&player.send_iq(&format!("type='set' to='{DOMAIN}'"), &command).await)
@@ -26,7 +26,7 @@ async fn list_commands(player: &mut Player) -> String {
         &player
             .send_iq(
                 &format!("type='get' to='{DOMAIN}'"),
-                &format!("<query xmlns='http://jabber.org/protocol/disco#items' node='{COMMANDS}'/>"),
+                &format!("<query xmlns='http://jabber.org/protocol/disco#items' node='{COMMANDS_NS}'/>"),
             )
             .await,
     )
@@ -43,8 +43,8 @@ fn only_administrators_can_run_admin_commands() {
         let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();
         assert_eq!(names.len(), 30);
         for name in names {
-            assert!(execute(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
-            assert!(execute(&mut ann, name, None).await.contains("type='result'"), "{name}");
+            assert!(execute_ad_hoc_command(&mut romeo, name, Some(&[])).await.contains("<forbidden"), "{name}");
+            assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains("type='result'"), "{name}");
         }
         let (paris, accounts) = ("paris@vesta.example", "accountjids");
         for (name, fields, expected) in [
@@ -69,18 +69,18 @@ fn only_administrators_can_run_admin_commands() {
             ("set-welcome", &[("welcome", "Hello")], ""),
             ("announce", &[("announcement", "Hear ye")], ""),
         ] {
-            let answer = execute(&mut ann, name, Some(fields)).await;
+            let answer = execute_ad_hoc_command(&mut ann, name, Some(fields)).await;
             assert!(answer.contains("status='completed'") && answer.contains(expected), "{name}: {answer}");
         }
         wait_for_text(&mut romeo, "Hear ye").await;
         for (name, current) in [("edit-admin", paris), ("edit-blacklist", "spam.example"), ("edit-motd", "News")] {
-            assert!(execute(&mut ann, name, None).await.contains(current), "{name}");
+            assert!(execute_ad_hoc_command(&mut ann, name, None).await.contains(current), "{name}");
         }
-        execute(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
+        execute_ad_hoc_command(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
         romeo.receive_until_closed().await;
-        execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
-        assert!(execute(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found"));
-        execute(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
+        execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
+        assert!(execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found"));
+        execute_ad_hoc_command(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
         assert!(server.process.wait_for_exit().await.success());
     });
 }

@@ -10,13 +10,13 @@ use vesta_tests::raw::RawConnection;
 use vesta_tests::{http, run, until};
 
 use super::{
-    ROOM, groupchat, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
     wait_until_connected, world_writable_directory, write_file,
 };
 use crate::federation::user::{User, xml};
 use crate::plugins::{ctl, online};
 
-async fn irc_user(address: SocketAddr, nick: &str) -> RawConnection<TcpStream> {
+async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConnection<TcpStream> {
     let mut irc = RawConnection::connect(address).await;
     irc.send(format!("NICK {nick}\r\nUSER {nick} 0 * :{nick}\r\n")).await;
     irc.read_until(" 001 ").await;
@@ -53,7 +53,7 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
         .await;
         ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
         wait_until_connected(&single.access).await;
-        let ([mut romeo], mut friar) = (online(&single.access, ["romeo"]).await, irc_user(plain, "Friar").await);
+        let ([mut romeo], mut friar) = (online(&single.access, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
         romeo.join_room(ROOM, "romeo").await;
         friar.read_until("* romeo has joined").await;
         let from_friar = format!("from='{ROOM}/Friar'");
@@ -65,9 +65,9 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
         romeo.expect(&["<subject>Herbs<"]).await;
         romeo.expect(&[&from_friar, "type='chat'", ">psst<"]).await;
 
-        romeo.send(groupchat("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
-        romeo.send(groupchat("2", "<body>/me sighs</body>"));
-        romeo.send(groupchat("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
+        romeo.send(groupchat_xml("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
+        romeo.send(groupchat_xml("2", "<body>/me sighs</body>"));
+        romeo.send(groupchat_xml("3", "<subject>Love&#10;KICK #cell Friar</subject>"));
         romeo.send(format!("<message to='{ROOM}/Friar' type='chat'><body>a secret</body></message>"));
         let text = friar.read_until("<romeo> a secret\r\n").await;
         for part in [
@@ -92,13 +92,13 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
         romeo.expect(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
         wait_for_state(&single.access, "the outage to be reported", |it| it["status"] == "failing").await;
         let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
-        let mut namesake = irc_user(plain, "romeo").await;
+        let mut namesake = connect_irc_user(plain, "romeo").await;
         romeo.expect(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
         assert_eq!(romeo.unmatched.iter().filter(|it| xml(it).contains("sighs")).count(), 1);
 
         single.process.kill().await;
         single.restart().await;
-        let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
+        let mut romeo = User::online(single.access.client(&romeo.bare_jid, 0)).await;
         romeo.join_room(ROOM, "montague").await;
         romeo.expect(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
         namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
@@ -179,7 +179,7 @@ fn the_bridge_logs_in_with_sasl() {
             &path.join("atheme.log"),
             &ProcessOptions::default(),
         );
-        let mut owner = irc_user(clients, "relay").await;
+        let mut owner = connect_irc_user(clients, "relay").await;
         Box::pin(until("the services", async || {
             owner.send("ISON NickServ\r\nPING :asked\r\n").await;
             owner.read_until(":asked").await.contains(":NickServ").then_some(())

@@ -9,7 +9,7 @@ use vesta_tests::{http, run, until};
 use vesta_xmpp::{Element, ns};
 
 use super::{
-    ROOM, groupchat, launch, start_bridge, start_server_with_bridge_config, wait_for_state, wait_until_connected,
+    ROOM, groupchat_xml, launch, start_bridge, start_server_with_bridge_config, wait_for_state, wait_until_connected,
     world_writable_directory, write_file,
 };
 use crate::federation::user::{User, xml};
@@ -19,7 +19,7 @@ const IMAGE_BYTES: &[u8] = b"\x89PNG and so on";
 
 /// A Matrix user.
 struct MatrixUser {
-    base: String,
+    base_url: String,
     token: String,
     room: String,
 }
@@ -30,7 +30,7 @@ impl MatrixUser {
             .no_proxy()
             .build()
             .expect("a client")
-            .request(method, format!("{}/_matrix/{path}", self.base));
+            .request(method, format!("{}/_matrix/{path}", self.base_url));
         let request = if self.token.is_empty() { request } else { request.bearer_auth(&self.token) };
         let response = request.header("content-type", "image/png").body(body).send().await.expect("Synapse runs");
         let (status, body) = (response.status(), response.bytes().await.expect("a body").to_vec());
@@ -38,18 +38,18 @@ impl MatrixUser {
         body
     }
 
-    async fn call(&self, method: Method, path: &str, body: Value) -> Value {
+    async fn request_json(&self, method: Method, path: &str, body: Value) -> Value {
         serde_json::from_slice(&self.request(method, &format!("client/v3/{path}"), body.to_string().into()).await)
             .expect("JSON")
     }
 
     async fn send(&self, kind: &str, content: Value) -> String {
-        let sent = self.call(Method::POST, &format!("rooms/{}/{kind}", self.room), content).await;
+        let sent = self.request_json(Method::POST, &format!("rooms/{}/{kind}", self.room), content).await;
         sent["event_id"].as_str().expect("an id").to_owned()
     }
 
     async fn events(&self) -> Vec<Value> {
-        serde_json::from_value(self.call(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await["chunk"].take()).expect("a list")
+        serde_json::from_value(self.request_json(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await["chunk"].take()).expect("a list")
     }
 
     /// Waits for an event whose JSON contains all these parts, and returns the newest such event.
@@ -91,9 +91,9 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
         let arguments = ["-m", "synapse.app.homeserver", "-c", &write_file(path, "synapse.yaml", &config.to_string())];
         let mut synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
-        let mut juliet = MatrixUser { base: format!("http://{homeserver}"), token: String::new(), room: String::new() };
+        let mut juliet = MatrixUser { base_url: format!("http://{homeserver}"), token: String::new(), room: String::new() };
         let account = juliet
-            .call(
+            .request_json(
                 Method::POST,
                 "register",
                 json!({ "username": "juliet", "password": "x", "auth": { "type": "m.login.dummy" } }),
@@ -101,10 +101,10 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             .await;
         juliet.token = account["access_token"].as_str().unwrap().into();
         juliet
-            .call(Method::PUT, "profile/@juliet:matrix.test/displayname", json!({ "displayname": "Juliet C." }))
+            .request_json(Method::PUT, "profile/@juliet:matrix.test/displayname", json!({ "displayname": "Juliet C." }))
             .await;
         juliet.room = juliet
-            .call(Method::POST, "createRoom", json!({ "room_alias_name": "garden", "preset": "private_chat" }))
+            .request_json(Method::POST, "createRoom", json!({ "room_alias_name": "garden", "preset": "private_chat" }))
             .await["room_id"]
             .as_str()
             .unwrap()
@@ -115,7 +115,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         })
         .await;
         juliet
-            .call(
+            .request_json(
                 Method::POST,
                 &format!("rooms/{}/invite", juliet.room),
                 json!({ "user_id": "@_xmpp_bridge:matrix.test" }),
@@ -126,11 +126,11 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         romeo.join_room(ROOM, "Romeo").await;
 
         // Messages and corrections from XMPP reach Matrix.
-        romeo.send(groupchat("m1", "<body>But soft</body>"));
+        romeo.send(groupchat_xml("m1", "<body>But soft</body>"));
         let (echo, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
         let event = event["event_id"].as_str().unwrap();
         juliet.expect(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
-        romeo.send(groupchat("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
+        romeo.send(groupchat_xml("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
         juliet.expect(&["m.replace", "\"m.new_content\"", "But, soft!", event]).await;
 
         // Replies, edits and reactions from Matrix reach XMPP.
@@ -158,7 +158,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
 
         let quoted =
             "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='4'/></fallback>";
-        romeo.send(groupchat(
+        romeo.send(groupchat_xml(
             "m3",
             &format!(
                 "<body>&gt; O\nShe speaks</body><reply xmlns='urn:xmpp:reply:0' id='{}'/>{quoted}",
@@ -166,7 +166,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             ),
         ));
         juliet.expect(&["\"body\":\"She speaks\"", "m.in_reply_to", &matrix_event_id]).await;
-        romeo.send(groupchat(
+        romeo.send(groupchat_xml(
             "m4",
             &format!(
                 "<reactions xmlns='urn:xmpp:reactions:0' id='{}'><reaction>🌙</reaction></reactions>",
@@ -174,7 +174,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             ),
         ));
         juliet.expect(&["m.annotation", "🌙", &matrix_event_id]).await;
-        romeo.send(groupchat(
+        romeo.send(groupchat_xml(
             "m5",
             &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/><body>retracted</body>", stanza_id(&echo)),
         ));
@@ -205,7 +205,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         assert_eq!(http::get(listen, &link.replace("/media/", "/media/0")).await.unwrap().0, 404);
         let files = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/rose.png", files.local_addr().unwrap());
-        romeo.send(groupchat("m6", &format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")));
+        romeo.send(groupchat_xml("m6", &format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")));
         let (mut download, _) = files.accept().await.unwrap();
         assert!(download.read(&mut [0; 1024]).await.unwrap() > 0);
         download
@@ -236,7 +236,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
 
         // Messages survive a restart of Synapse or Vesta, without duplicates.
         synapse.kill().await;
-        romeo.send(groupchat("m7", "<body>while Synapse is away</body>"));
+        romeo.send(groupchat_xml("m7", "<body>while Synapse is away</body>"));
         wait_for_state(&single.access, "the outage", |it| it["status"] == "failing").await;
         let _synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
         juliet.expect(&["while Synapse is away"]).await;
@@ -244,9 +244,9 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         single.process.kill().await;
         juliet.send("send/m.room.message", json!({ "msgtype": "m.emote", "body": "waits for Vesta" })).await;
         single.restart().await;
-        let mut romeo = User::online(single.access.client(&romeo.bare, 0)).await;
+        let mut romeo = User::online(single.access.client(&romeo.bare_jid, 0)).await;
         romeo.join_room(ROOM, "Romeo").await;
-        romeo.send(groupchat("m8", "<body>back</body>"));
+        romeo.send(groupchat_xml("m8", "<body>back</body>"));
         romeo.expect(&[">/me waits for Vesta<"]).await;
         juliet.expect(&["\"body\":\"back\""]).await;
         for text in ["while Synapse is away", "waits for Vesta", "She speaks"] {
@@ -258,7 +258,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         }
 
         juliet
-            .call(
+            .request_json(
                 Method::PUT,
                 &format!("rooms/{}/state/m.room.encryption", juliet.room),
                 json!({ "algorithm": "m.megolm.v1.aes-sha2" }),

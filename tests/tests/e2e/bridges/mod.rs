@@ -91,6 +91,6 @@ fn start_bridge(protocol: &str, file: &str) -> Process {
     )
 }
 
-fn groupchat(id: &str, content: &str) -> String {
+fn groupchat_xml(id: &str, content: &str) -> String {
     format!("<message to='{ROOM}' type='groupchat' id='{id}'>{content}</message>")
 }

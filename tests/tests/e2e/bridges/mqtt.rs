@@ -10,14 +10,14 @@ use vesta_tests::process::{Process, ProcessOptions, run_program, system_program}
 use vesta_tests::run;
 
 use super::{
-    ROOM, groupchat, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
     wait_until_connected, world_writable_directory, write_file,
 };
 use crate::federation::user::{User, xml};
 use crate::fixtures::address;
 use crate::plugins::{ctl, online};
 
-const PUBSUB: &str = "pubsub.vesta.example";
+const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
 struct Broker {
     process: Option<Process>,
@@ -88,17 +88,17 @@ impl Broker {
 }
 
 async fn create_node(access: &Access) {
-    ctl(access, &format!("pubsub create {PUBSUB} home max_items=10000 publish_model=open")).await;
+    ctl(access, &format!("pubsub create {PUBSUB_SERVICE} home max_items=10000 publish_model=open")).await;
 }
 
-fn pubsub(request: &str) -> String {
+fn pubsub_xml(request: &str) -> String {
     format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
 }
 
 async fn check_topic_mapping(version: &str) {
     let (broker, romeo_address) = (Broker::start().await, address("romeo"));
     let routes = format!(
-        "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
+        "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB_SERVICE}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
          {{ subscribe = 'alarm/#', publish = 'orders', chat = ['{romeo_address}'], qos = 0 }}, {{ subscribe = 'status/+', presence = ['{romeo_address}'] }}"
     );
     let (single, file) = start_server_with_bridge_config(
@@ -108,8 +108,8 @@ async fn check_topic_mapping(version: &str) {
     .await;
     create_node(&single.access).await;
     let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
-    let to_service = format!("type='set' to='{PUBSUB}'");
-    romeo.send_iq(&to_service, &pubsub(&format!("<subscribe node='home' jid='{}'/>", romeo.full))).await;
+    let to_service = format!("type='set' to='{PUBSUB_SERVICE}'");
+    romeo.send_iq(&to_service, &pubsub_xml(&format!("<subscribe node='home' jid='{}'/>", romeo.full_jid))).await;
     romeo.join_room(ROOM, "romeo").await;
     broker.publish("", "-r -t home/hall -m 19").await;
     broker.publish("", "-r -t talk/old -m stale").await;
@@ -121,9 +121,9 @@ async fn check_topic_mapping(version: &str) {
     romeo.expect(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
     wait_until_connected(&single.access).await;
 
-    romeo.send(groupchat("1", "<body>good night</body>"));
+    romeo.send(groupchat_xml("1", "<body>good night</body>"));
     watcher.wait_for_log("talk/xmpp good night").await;
-    romeo.send_iq(&to_service, &pubsub("<publish node='home'><item><message xmlns='urn:vesta:mqtt' topic='home/lamp'>on</message></item></publish>")).await;
+    romeo.send_iq(&to_service, &pubsub_xml("<publish node='home'><item><message xmlns='urn:vesta:mqtt' topic='home/lamp'>on</message></item></publish>")).await;
     watcher.wait_for_log("home/lamp on").await;
     broker.subscribe("late", "-t home/lamp").await.wait_for_log("home/lamp on").await;
 
@@ -178,7 +178,7 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
     run(async {
         let mut broker = Broker::start().await;
         let routes = format!(
-            "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
+            "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB_SERVICE}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
             address("juliet")
         );
         let (mut single, file) =
@@ -206,7 +206,7 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
         broker.stop().await;
         let [mut romeo] = online(&single.access, ["romeo"]).await;
         romeo.join_room(ROOM, "romeo").await;
-        romeo.send(groupchat("1", "<body>while the broker is away</body>"));
+        romeo.send(groupchat_xml("1", "<body>while the broker is away</body>"));
         broker.resume().await;
         watcher.wait_for_log("out while the broker is away").await;
         broker.publish("seq 301 400 |", "-t in -l").await;
@@ -220,7 +220,7 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
         }
         assert!(
             romeo
-                .send_iq(&format!("type='get' to='{PUBSUB}'"), &pubsub("<items node='home'/>"))
+                .send_iq(&format!("type='get' to='{PUBSUB_SERVICE}'"), &pubsub_xml("<items node='home'/>"))
                 .await
                 .contains(">kept<")
         );

@@ -19,8 +19,8 @@ use super::user::{User, xml};
 use crate::fixtures::address;
 
 pub const COMPONENT: &str = "gate.vesta.example";
-const PRIVILEGE: &str = "urn:xmpp:privilege:2";
-const DELEGATION: &str = "urn:xmpp:delegation:2";
+const PRIVILEGE_NS: &str = "urn:xmpp:privilege:2";
+const DELEGATION_NS: &str = "urn:xmpp:delegation:2";
 
 /// Options for a server with one component. `grants` is extra TOML for the component's table.
 pub fn options(listen: SocketAddr, grants: &str) -> Options {
@@ -29,26 +29,26 @@ pub fn options(listen: SocketAddr, grants: &str) -> Options {
     ))
 }
 
-fn component(listen: SocketAddr, secret: &str) -> Component {
+fn new_component(listen: SocketAddr, secret: &str) -> Component {
     let backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), attempts_max: None };
     Component::new(COMPONENT, secret, "127.0.0.1", listen.port()).expect("a domain").with_reconnect(Some(backoff))
 }
 
-fn echo(component: Component, name: &'static str) -> Component {
+fn with_echo_handler(component: Component, name: &'static str) -> Component {
     component.on_message(move |link, message| async move {
         link.send(message.reply(&format!("{name}:{}", message.body.clone().unwrap_or_default()))).await
     })
 }
 
 /// Starts a component and waits for its handshake. The component runs until the returned task set is dropped.
-async fn start(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
+async fn start_component(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
     let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
     task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
     assert!(within("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);
     (link, task)
 }
 
-fn element(text: &str) -> Element {
+fn parse_element(text: &str) -> Element {
     Element::parse(text.as_bytes()).expect("XML")
 }
 
@@ -65,10 +65,10 @@ fn a_component_serves_its_own_domain_and_reconnects() {
         let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
         romeo.chat(COMPONENT, "early");
         romeo.expect(&["id='early'", "<service-unavailable"]).await;
-        assert!(component(listen, "wrong").run().await.unwrap_err().to_string().contains("not-authorized"));
+        assert!(new_component(listen, "wrong").run().await.unwrap_err().to_string().contains("not-authorized"));
 
         let (link, task) =
-            start(echo(component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"), "echo"))
+            start_component(with_echo_handler(new_component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"), "echo"))
                 .await;
         romeo.chat(&format!("bot@{COMPONENT}"), "hello");
         romeo.expect(&[&format!("from='bot@{COMPONENT}'"), ">echo:hello<"]).await;
@@ -83,7 +83,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
                 romeo.send_iq(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
             assert!(answer.contains(expected), "{answer}");
         }
-        let account = Jid::parse(&romeo.bare).unwrap();
+        let account = Jid::parse(&romeo.bare_jid).unwrap();
         let refused = link.request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query")).await;
         assert!(
             matches!(&refused, Err(Error::Refused(error)) if error.condition == Condition::Forbidden),
@@ -97,7 +97,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
         })
         .await;
         drop(task);
-        let (link, mut task) = start(component(listen, "secret").with_reconnect(None)).await;
+        let (link, mut task) = start_component(new_component(listen, "secret").with_reconnect(None)).await;
         link.send(stanza::chat(account, "forged").with_from(Jid::parse(&address("juliet")).unwrap())).await.unwrap();
         assert!(
             within("the end", task.join_next())
@@ -119,8 +119,8 @@ fn senders_are_balanced_across_component_instances() {
         options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", listen[1]));
         let mut cluster = Cluster::start_with(&options).await;
         let _instances = (
-            start(echo(component(listen[0], "secret"), "first")).await,
-            start(echo(component(listen[1], "secret"), "second")).await,
+            start_component(with_echo_handler(new_component(listen[0], "secret"), "first")).await,
+            start_component(with_echo_handler(new_component(listen[1], "secret"), "second")).await,
         );
         let mut users = BTreeMap::new();
         // Add users until each component instance has received a message from one.
@@ -155,33 +155,33 @@ fn component_gets_only_granted_privileges_and_delegations() {
         let (seen, mut inbox) = mpsc::unbounded_channel();
         let record_text = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
         let (messages, presences, pushes) = (record_text.clone(), record_text.clone(), record_text);
-        let gate = component(listen, "secret")
+        let gate = new_component(listen, "secret")
             .on_message(move |_, it| messages(xml(&it.stanza.to_element().unwrap())))
             .on_presence(move |_, it| presences(format!("presence of {}", it.from)))
             .on_request(ns::ROSTER, move |_, it| {
                 std::future::ready(Ok(pushes(xml(&it.payload)).into_inner().ok().and(None)))
             })
-            .on_request(DELEGATION, async |_, request| {
+            .on_request(DELEGATION_NS, async |_, request| {
                 let inner = request.payload.children().flat_map(Element::children).next().unwrap();
                 let answer = Envelope::read_standalone(&inner.to_bytes(""))
                     .unwrap()
-                    .result(Some(&element("<answer xmlns='urn:example:oracle'>42</answer>")));
+                    .result(Some(&parse_element("<answer xmlns='urn:example:oracle'>42</answer>")));
                 Ok(Some(
-                    Element::new(DELEGATION, "delegation")
+                    Element::new(DELEGATION_NS, "delegation")
                         .with_child(Element::new(ns::FORWARD, "forwarded").with_child(answer.to_element().unwrap())),
                 ))
             });
-        let (link, task) = start(gate).await;
+        let (link, task) = start_component(gate).await;
         let mut expect =
             async |part: &str| within(part, async { while !inbox.recv().await.unwrap().contains(part) {} }).await;
         expect("type='outgoing'").await;
         expect("urn:example:oracle").await;
         single.access.add_user(&address("romeo")).await;
         let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
-        expect(&format!("presence of {}", romeo.full)).await;
+        expect(&format!("presence of {}", romeo.full_jid)).await;
 
-        let account = Jid::parse(&romeo.bare).unwrap();
-        let contact = element(&format!("<query xmlns='{}'><item jid='friar@{COMPONENT}'/></query>", ns::ROSTER));
+        let account = Jid::parse(&romeo.bare_jid).unwrap();
+        let contact = parse_element(&format!("<query xmlns='{}'><item jid='friar@{COMPONENT}'/></query>", ns::ROSTER));
         link.request(IqType::Set, account.clone(), &contact).await.unwrap();
         romeo.expect(&["jabber:iq:roster", "friar@"]).await;
         expect("friar@").await;
@@ -196,8 +196,8 @@ fn component_gets_only_granted_privileges_and_delegations() {
 
         romeo.send_iq("type='set'", "<vCard xmlns='vcard-temp'><FN>Montague</FN></vCard>").await;
         let wrapped = |kind| {
-            element(&format!(
-                "<privileged_iq xmlns='{PRIVILEGE}'><iq xmlns='jabber:client' type='{kind}' id='inner'><vCard xmlns='vcard-temp'/></iq></privileged_iq>"
+            parse_element(&format!(
+                "<privileged_iq xmlns='{PRIVILEGE_NS}'><iq xmlns='jabber:client' type='{kind}' id='inner'><vCard xmlns='vcard-temp'/></iq></privileged_iq>"
             ))
         };
         let card = xml(&link.request(IqType::Get, account.clone(), &wrapped("get")).await.unwrap().unwrap());
@@ -211,14 +211,14 @@ fn component_gets_only_granted_privileges_and_delegations() {
         );
 
         romeo.send_iq("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
-        for (from, outcome) in [(romeo.bare.as_str(), ">on behalf<"), ("tybalt@elsewhere.example", "<forbidden")] {
+        for (from, outcome) in [(romeo.bare_jid.as_str(), ">on behalf<"), ("tybalt@elsewhere.example", "<forbidden")] {
             let mut message = Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Normal))
                 .with_to(Jid::parse(DOMAIN).unwrap());
             let inner = format!(
                 "<message xmlns='jabber:client' type='chat' from='{from}' to='friar@{COMPONENT}'><body>on behalf</body></message>"
             );
-            message.append(&element(&format!(
-                "<privilege xmlns='{PRIVILEGE}'><forwarded xmlns='{}'>{inner}</forwarded></privilege>",
+            message.append(&parse_element(&format!(
+                "<privilege xmlns='{PRIVILEGE_NS}'><forwarded xmlns='{}'>{inner}</forwarded></privilege>",
                 ns::FORWARD
             )));
             link.send(message).await.unwrap();

@@ -9,9 +9,9 @@ use vesta_tests::{http, run, until};
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
 
-const OUTAGE: Duration = Duration::from_secs(60);
+const OUTAGE_DURATION: Duration = Duration::from_secs(60);
 
-async fn cluster(site: &FederatedDomain, other: &FederatedDomain, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
+async fn start_federated_cluster(site: &FederatedDomain, other: &FederatedDomain, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
     let mut options = Options {
         shares_cluster_permit,
         ..site.options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
@@ -29,7 +29,7 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
         let ca = TestCa::new("CA");
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
         let (mut verona, mut mantua) =
-            (cluster(&verona, &mantua, &ca, false).await, cluster(&mantua, &verona, &ca, true).await);
+            (start_federated_cluster(&verona, &mantua, &ca, false).await, start_federated_cluster(&mantua, &verona, &ca, true).await);
         exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1))
             .await;
 
@@ -68,7 +68,7 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
             for node in mantua.managers.iter_mut().chain(&mut mantua.routers) {
                 node.process.kill().await;
             }
-            tokio::time::sleep(OUTAGE).await;
+            tokio::time::sleep(OUTAGE_DURATION).await;
             mantua.routers.iter_mut().chain(&mut mantua.managers).for_each(|node| node.restart());
             mantua.wait_until_ready().await;
             more_traffic().await;

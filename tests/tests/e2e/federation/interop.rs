@@ -76,7 +76,7 @@ async fn start_dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
     process
 }
 
-fn prosody(
+fn start_prosody(
     directory: &Path,
     Certificate { certificate, key, .. }: &Certificate,
     ca: &str,
@@ -101,7 +101,7 @@ fn prosody(
     launch("prosody", &["-F", "--config", &write_file(directory, "prosody.cfg.lua", &config)], directory, &[])
 }
 
-fn ejabberd(
+fn start_ejabberd(
     directory: &Path,
     Certificate { certificate, key, .. }: &Certificate,
     ca: &str,
@@ -202,25 +202,25 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
 fn federates_with_prosody_by_certificate_and_direct_tls() {
-    check_federation(prosody, false, true);
+    check_federation(start_prosody, false, true);
 }
 
 #[test]
 #[ignore = "needs dnsmasq: tests/run --full federation"]
 fn federates_with_prosody_by_dialback() {
-    check_federation(prosody, true, false);
+    check_federation(start_prosody, true, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
 fn federates_with_ejabberd_by_certificate() {
-    check_federation(ejabberd, false, false);
+    check_federation(start_ejabberd, false, false);
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full federation"]
 fn federates_with_ejabberd_by_dialback() {
-    check_federation(ejabberd, true, false);
+    check_federation(start_ejabberd, true, false);
 }
 
 #[test]

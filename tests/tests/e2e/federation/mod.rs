@@ -20,7 +20,7 @@ struct TestCa {
 }
 
 /// Certificate parameters with explicit validity dates, because ejabberd cannot parse rcgen's defaults.
-fn parameters(names: &[String]) -> CertificateParams {
+fn certificate_params(names: &[String]) -> CertificateParams {
     let mut parameters = CertificateParams::new(names).expect("plain names");
     (parameters.not_before, parameters.not_after) =
         (rcgen::date_time_ymd(2020, 1, 1), rcgen::date_time_ymd(2049, 1, 1));
@@ -29,7 +29,7 @@ fn parameters(names: &[String]) -> CertificateParams {
 
 impl TestCa {
     fn new(name: &str) -> Self {
-        let mut parameters = parameters(&[]);
+        let mut parameters = certificate_params(&[]);
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.distinguished_name.push(DnType::CommonName, name);
         let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a key")).expect("a CA");
@@ -44,7 +44,7 @@ impl TestCa {
 
     /// Issues a certificate for a domain and its subdomains. The result's `der` field holds the CA's certificate, for clients to trust.
     fn issue(&self, domain: &str, usages: &[ExtendedKeyUsagePurpose]) -> Certificate {
-        let mut parameters = parameters(&[domain.into(), format!("*.{domain}")]);
+        let mut parameters = certificate_params(&[domain.into(), format!("*.{domain}")]);
         parameters.distinguished_name.push(DnType::CommonName, domain);
         parameters.extended_key_usages = [&[ExtendedKeyUsagePurpose::ServerAuth], usages].concat();
         let pair = KeyPair::generate().expect("a key");

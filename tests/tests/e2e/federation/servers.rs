@@ -31,7 +31,7 @@ fn users_chat_across_servers_with_certificates() {
 
         let mut phone = User::online(verona.access.client(ROMEO, 0)).await;
         phone.send_iq("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
-        juliet.chat(&romeo.full, "copied");
+        juliet.chat(&romeo.full_jid, "copied");
         phone.expect(&["<received", ">copied<"]).await;
         phone.send_iq("type='set'", "<query xmlns='urn:xmpp:mam:2'/>").await;
         phone.expect(&["urn:xmpp:mam:2", ">hello<", &format!("to='{JULIET}'")]).await;
@@ -51,14 +51,14 @@ fn users_chat_across_servers_with_certificates() {
         // Romeo's client acts as the push app server of an account on `mantua.test`.
         let mut push_user = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
         push_user
-            .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full))
+            .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full_jid))
             .await;
         push_user.send("</stream:stream>");
         until("the session to end", async || {
-            (!mantua.access.ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full)).then_some(())
+            (!mantua.access.ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full_jid)).then_some(())
         })
         .await;
-        juliet.chat(&push_user.bare, "wake");
+        juliet.chat(&push_user.bare_jid, "wake");
         romeo.expect(&["node='device'", "urn:xmpp:push:0"]).await;
 
         romeo.send_iq("type='set'", &format!("<block xmlns='urn:xmpp:blocking'><item jid='{JULIET}'/></block>")).await;

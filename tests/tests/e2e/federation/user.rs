@@ -9,12 +9,12 @@ use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{Element, IqType, StanzaType, ns};
 
-const NODE: &str = "urn:example:mood";
+const PEP_NODE: &str = "urn:example:mood";
 
 pub struct User {
-    pub full: String,
-    pub bare: String,
-    out: mpsc::UnboundedSender<String>,
+    pub full_jid: String,
+    pub bare_jid: String,
+    outgoing_xml: mpsc::UnboundedSender<String>,
     inbox: mpsc::UnboundedReceiver<Element>,
     /// Received stanzas that no call of `expect` has matched yet.
     pub unmatched: Vec<Element>,
@@ -28,7 +28,7 @@ pub fn xml(element: &Element) -> String {
 impl User {
     pub async fn online(config: Config) -> Self {
         let (bare, mut player) = (config.account.to_string(), Player::logged_in("user", config).await);
-        let ((out, mut outgoing), (incoming, inbox)) = (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
+        let ((outgoing_xml, mut outgoing), (incoming, inbox)) = (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
         let (full, mut task) = (player.address().to_owned(), JoinSet::new());
         task.spawn(async move {
             loop {
@@ -40,7 +40,7 @@ impl User {
                         match query.filter(|_| stanza.kind == StanzaType::Iq(IqType::Get)) {
                             Some(query) => {
                                 let identity = Element::new(ns::DISCO_INFO, "identity").with("category", "client").with("type", "pc");
-                                let feature = Element::new(ns::DISCO_INFO, "feature").with("var", format!("{NODE}+notify"));
+                                let feature = Element::new(ns::DISCO_INFO, "feature").with("var", format!("{PEP_NODE}+notify"));
                                 player.stream().send(&stanza.result(Some(&query.with_children([identity, feature])))).await.expect("the client is connected");
                             }
                             None => incoming.send(stanza.to_element().expect("XML")).expect("the user exists"),
@@ -49,9 +49,9 @@ impl User {
                 }
             }
         });
-        let mut user = Self { full: full.clone(), bare, out, inbox, unmatched: Vec::new(), _task: task };
+        let mut user = Self { full_jid: full.clone(), bare_jid: bare, outgoing_xml, inbox, unmatched: Vec::new(), _task: task };
         user.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
-        let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{NODE}+notify<").as_bytes()));
+        let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{PEP_NODE}+notify<").as_bytes()));
         user.send(format!(
             "<presence><c xmlns='{}' hash='sha-1' node='urn:example:client' ver='{hash}'/></presence>",
             ns::CAPS
@@ -61,7 +61,7 @@ impl User {
     }
 
     pub fn send(&self, text: impl Into<String>) {
-        self.out.send(text.into()).expect("the client is connected");
+        self.outgoing_xml.send(text.into()).expect("the client is connected");
     }
 
     pub fn chat(&self, to: &str, body: &str) {
@@ -77,7 +77,7 @@ impl User {
             let Ok(Some(stanza)) = tokio::time::timeout(WAIT_TIMEOUT, self.inbox.recv()).await else {
                 panic!(
                     "{} waited for {parts:?} and has only {:#?}",
-                    self.full,
+                    self.full_jid,
                     Vec::from_iter(self.unmatched.iter().map(xml))
                 );
             };
@@ -92,7 +92,7 @@ impl User {
 
     async fn publish(&mut self, mood: &str) {
         let publish =
-            format!("<publish node='{NODE}'><item id='now'><mood xmlns='{NODE}'>{mood}</mood></item></publish>");
+            format!("<publish node='{PEP_NODE}'><item id='now'><mood xmlns='{PEP_NODE}'>{mood}</mood></item></publish>");
         let answer = self.send_iq("type='set'", &format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB)).await;
         assert!(answer.contains("type='result'"), "{answer}");
     }
@@ -113,15 +113,15 @@ pub async fn exercise_features(first: Config, second: Config) -> [User; 2] {
     let mut users = [User::online(first.clone()).await, User::online(second.clone()).await];
     for _ in 0..2 {
         let [one, other] = &mut users;
-        one.chat(&other.bare, "hello");
-        other.expect(&[&format!("from='{}'", one.full), ">hello<"]).await;
+        one.chat(&other.bare_jid, "hello");
+        other.expect(&[&format!("from='{}'", one.full_jid), ">hello<"]).await;
 
-        one.send(format!("<presence type='subscribe' to='{}'/>", other.bare));
-        other.expect(&["type='subscribe'", &format!("from='{}", one.bare)]).await;
-        other.send(format!("<presence type='subscribed' to='{}'/>", one.bare));
-        one.expect(&["<presence", &format!("from='{}'", other.full)]).await;
+        one.send(format!("<presence type='subscribe' to='{}'/>", other.bare_jid));
+        other.expect(&["type='subscribe'", &format!("from='{}", one.bare_jid)]).await;
+        other.send(format!("<presence type='subscribed' to='{}'/>", one.bare_jid));
+        one.expect(&["<presence", &format!("from='{}'", other.full_jid)]).await;
 
-        let room = other.bare.replace('@', "@rooms.");
+        let room = other.bare_jid.replace('@', "@rooms.");
         other.join_room(&room, "host").await;
         one.join_room(&room, "guest").await;
         one.send(format!("<message to='{room}' type='groupchat'><body>greetings</body></message>"));
@@ -133,15 +133,15 @@ pub async fn exercise_features(first: Config, second: Config) -> [User; 2] {
     for config in [first, second] {
         let [one, other] = &mut users;
         other.publish("calm").await;
-        one.expect(&[&format!("from='{}'", other.bare), ">calm<"]).await;
+        one.expect(&[&format!("from='{}'", other.bare_jid), ">calm<"]).await;
         other.publish("merry").await;
-        one.expect(&[&format!("from='{}'", other.bare), ">merry<"]).await;
+        one.expect(&[&format!("from='{}'", other.bare_jid), ">merry<"]).await;
         // A new session gets the contact's presence and last item.
         let mut late = User::online(config).await;
-        late.expect(&["<presence", &format!("from='{}'", other.full)]).await;
-        late.expect(&[&format!("from='{}'", other.bare), ">merry<"]).await;
+        late.expect(&["<presence", &format!("from='{}'", other.full_jid)]).await;
+        late.expect(&[&format!("from='{}'", other.bare_jid), ">merry<"]).await;
         late.send("<presence type='unavailable'/>");
-        other.expect(&["type='unavailable'", &format!("from='{}'", late.full)]).await;
+        other.expect(&["type='unavailable'", &format!("from='{}'", late.full_jid)]).await;
         users.reverse();
     }
     users

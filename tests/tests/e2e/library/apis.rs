@@ -221,7 +221,7 @@ async fn check_settings(server: &Server, romeo: &User) -> CheckResult {
 }
 
 async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
-    const ADD_USER: &str = "http://jabber.org/protocol/admin#add-user";
+    const ADD_USER_NODE: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
     // A new role resets the account's stream, and the client logs in again.
     let mut prince = None;
@@ -234,7 +234,7 @@ async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
     }
     let administrator = prince.as_ref().unwrap_or(romeo);
     until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
-    let (stage, nurse) = (administrator.execute(server.jid(""), ADD_USER).await?, server.jid("nurse@"));
+    let (stage, nurse) = (administrator.execute(server.jid(""), ADD_USER_NODE).await?, server.jid("nurse@"));
     assert!(stage.submit(&[("colour", "red")]).await.is_err());
     let done =
         stage.submit(&[("accountjid", nurse.as_str()), ("password", PASSWORD), ("password-verify", PASSWORD)]).await?;

@@ -12,14 +12,14 @@ use vesta_tests::deployment::{self, Cluster, DOMAIN, Single, free_address};
 use vesta_tests::{run, within};
 
 use super::next;
-use super::server::{LIMITS, User};
+use super::server::{RAISED_LIMIT_SETTINGS, User};
 use crate::bridges::{launch_system_program, write_file};
 
-pub fn content(size: usize) -> Vec<u8> {
+pub fn generate_file_content(size: usize) -> Vec<u8> {
     (0..size).map(|at| (at % 251) as u8).collect()
 }
 
-pub fn file(name: &str, bytes: &[u8]) -> OutgoingFile {
+pub fn outgoing_file(name: &str, bytes: &[u8]) -> OutgoingFile {
     OutgoingFile::new(name, bytes.len() as u64, Cursor::new(bytes.to_vec()))
 }
 
@@ -49,7 +49,7 @@ async fn transfer(from: &User, to: &User, bytes: &[u8], sending: Options, receiv
 }
 
 pub async fn check(romeo: &User, juliet: &User) {
-    let (bytes, plain) = (content(150_001), Options::default());
+    let (bytes, plain) = (generate_file_content(150_001), Options::default());
     for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
         let mut direct = options(protocol, false);
         direct.direct_address = Some(Ipv4Addr::LOCALHOST.into());
@@ -63,7 +63,7 @@ pub async fn check(romeo: &User, juliet: &User) {
         transfer(romeo, juliet, &[], options(protocol, false), &plain).await;
         Box::pin(check_failures(romeo, juliet, &options(protocol, false))).await;
     }
-    let (url, mut downloaded) = (romeo.upload(file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
+    let (url, mut downloaded) = (romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
     juliet.download(&url, 150_001, &mut downloaded, &plain).await.expect("the download");
     assert!(downloaded == bytes && juliet.download(&url, 150_000, Vec::new(), &plain).await.is_err());
 }
@@ -72,9 +72,9 @@ pub async fn check(romeo: &User, juliet: &User) {
 async fn check_failures(romeo: &User, juliet: &User, options: &Options) {
     let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
     let send = |file| romeo.send_file(juliet.jid.clone(), file, options);
-    let (sent, ()) = tokio::join!(send(file("a", b"a")), async { drop(next(&mut offers).await) });
+    let (sent, ()) = tokio::join!(send(outgoing_file("a", b"a")), async { drop(next(&mut offers).await) });
     assert!(matches!(sent, Err(TransferError::Declined)), "{sent:?}");
-    let mut corrupt = file("a", b"a");
+    let mut corrupt = outgoing_file("a", b"a");
     corrupt.info.hashes = vec![("sha-256".into(), vec![0; 32]), ("md5".into(), vec![0; 16])];
     let (_, saved) =
         tokio::join!(send(corrupt), async { next(&mut offers).await.save_in(directory.path(), options).await });
@@ -100,7 +100,7 @@ fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
         let online = || User::online(single.access.client(&format!("romeo@{DOMAIN}"), 0));
         let (phone, laptop) = (online().await, online().await);
         assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
-        assert!(transfer(&phone, &laptop, &content(10_000), Options::default(), &Options::default()).await);
+        assert!(transfer(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await);
     }));
 }
 
@@ -109,7 +109,7 @@ fn the_proxy_works_across_connection_managers() {
     run(Box::pin(async {
         let [public, first, second] = [(); 3].map(|()| free_address(None));
         let mut settings = deployment::Options::with_overrides(&format!(
-            "{LIMITS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
+            "{RAISED_LIMIT_SETTINGS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
             public.port()
         ));
         settings.node_overrides = [("manager-0", first), ("manager-1", second)]
@@ -132,7 +132,7 @@ fn the_proxy_works_across_connection_managers() {
         let (phone, laptop) = (online(0).await, online(1).await);
         for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
             assert!(
-                !transfer(&phone, &laptop, &content(5_000_000), options(protocol, false), &Options::default()).await
+                !transfer(&phone, &laptop, &generate_file_content(5_000_000), options(protocol, false), &Options::default()).await
             );
         }
         let activate = Element::new(bytestreams::NAMESPACE, "activate").with_text(laptop.jid.as_str());

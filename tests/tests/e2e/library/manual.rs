@@ -19,18 +19,18 @@ mod room;
 #[test]
 fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
     run(Box::pin(async {
-        const COUNT: usize = 1_500;
+        const OFFLINE_MESSAGE_COUNT: usize = 1_500;
         let server = Server::vesta("modules.offline.messages_max = 2000").await;
         let (romeo, juliet) = server.romeo_and_juliet().await;
         juliet.close().await;
         let mut reactions = romeo.stanzas(|it| it.payload.as_ref().is_some_and(|it| &*it.name == "reactions"));
-        for number in 0..COUNT {
+        for number in 0..OFFLINE_MESSAGE_COUNT {
             romeo.chat(server.jid("juliet@"), &number.to_string()).await.unwrap();
         }
         romeo.ping(None).await.unwrap();
         let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
         let all_reactions = async {
-            for _ in 0..COUNT {
+            for _ in 0..OFFLINE_MESSAGE_COUNT {
                 next(&mut reactions).await;
             }
         };

@@ -7,14 +7,14 @@ use vesta_tests::deployment::{DOMAIN, PASSWORD};
 use vesta_tests::process::{Process, ProcessOptions, run_program};
 use vesta_tests::{run, within};
 
-use super::files::{content, file, options};
+use super::files::{generate_file_content, outgoing_file, options};
 use super::next;
 use super::server::Server;
 
 async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
     let server = Server::vesta("").await;
     let ((romeo, _), bytes, port) =
-        (server.romeo_and_juliet().await, content(150_001), server.starttls.port().to_string());
+        (server.romeo_and_juliet().await, generate_file_content(150_001), server.starttls.port().to_string());
     let mut offers = romeo.file_offers();
     for method in ["socks5", "in-band"] {
         let (jid, log) =
@@ -25,7 +25,7 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
         peer.wait_for_log("ready").await;
         let (to, options) =
             (vesta_xmpp::Jid::parse(&jid).expect("a JID"), options(Protocol::StreamInitiation, method == "in-band"));
-        within("the file", romeo.send_file(to, file("rose.bin", &bytes), &options))
+        within("the file", romeo.send_file(to, outgoing_file("rose.bin", &bytes), &options))
             .await
             .expect("the peer takes the file");
         let offer = next(&mut offers).await;

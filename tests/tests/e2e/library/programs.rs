@@ -15,13 +15,13 @@ use super::next;
 use super::server::{Server, User};
 use crate::bridges::write_file;
 
-fn certificate(server: &Server) -> String {
+fn certificate_path(server: &Server) -> String {
     server.single().access.certificate.certificate.display().to_string()
 }
 
 /// Starts an example as Juliet.
 pub fn start_example(server: &Server, name: &str, arguments: &[&str]) -> Process {
-    let login = [format!("juliet@{DOMAIN}"), PASSWORD.into(), server.starttls.to_string(), certificate(server)];
+    let login = [format!("juliet@{DOMAIN}"), PASSWORD.into(), server.starttls.to_string(), certificate_path(server)];
     let environment =
         ["XMPP_ACCOUNT", "XMPP_PASSWORD", "XMPP_SERVER", "XMPP_CA"].map(String::from).into_iter().zip(login).collect();
     let program = std::env::current_exe().expect("a path").with_file_name("../examples").join(name);
@@ -44,7 +44,7 @@ async fn assert_bot_echoes(server: &Server, start: impl FnOnce(&[&str]) -> Proce
         PASSWORD,
         "127.0.0.1",
         &server.starttls.port().to_string(),
-        &certificate(server),
+        &certificate_path(server),
     ]);
     assert_eq!(next_chat(&mut messages).await.body.as_deref(), Some("Hello"));
 }
@@ -150,7 +150,7 @@ fn vesta_send_delivers_or_reports_the_cause() {
             server.romeo_and_juliet().await,
             format!("juliet@{DOMAIN}"),
             server.starttls.to_string(),
-            certificate(&server),
+            certificate_path(&server),
         );
         let login = ["send", "--from", &from, "--server", &at, "--ca", &ca];
         let send = async |password: &str, arguments: &[&str], input: &str| {

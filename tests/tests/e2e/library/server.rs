@@ -12,7 +12,7 @@ use vesta_tests::process::run_program;
 
 use super::next;
 
-pub const LIMITS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
+pub const RAISED_LIMIT_SETTINGS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
 
 pub struct Server {
     pub implementation: &'static str,
@@ -29,7 +29,7 @@ impl Server {
     pub async fn vesta(extra_settings: &str) -> Self {
         let (http, proxy) = (free_address(None), free_address(None));
         let options = format!(
-            "{LIMITS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
+            "{RAISED_LIMIT_SETTINGS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
              proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{extra_settings}"
         );
         let single = Single::start_with(&Options::with_overrides(&options)).await;

@@ -11,19 +11,19 @@ use vesta_xmpp::ns;
 use super::new_user;
 
 /// A connection from 127.0.0.`host`.
-async fn connect(host: u8, to: SocketAddr) -> RawConnection<TcpStream> {
+async fn connect_from(host: u8, to: SocketAddr) -> RawConnection<TcpStream> {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, host], 0).into()).expect("a loopback address");
     RawConnection(socket.connect(to).await.expect("the listener is open"))
 }
 
-async fn send(host: u8, to: SocketAddr, bytes: &str) -> RawConnection<TcpStream> {
-    let mut connection = connect(host, to).await;
+async fn connect_and_send(host: u8, to: SocketAddr, bytes: &str) -> RawConnection<TcpStream> {
+    let mut connection = connect_from(host, to).await;
     connection.send(bytes).await;
     connection
 }
 
-fn request(line: &str, length: usize, body: &str) -> String {
+fn format_http_request(line: &str, length: usize, body: &str) -> String {
     format!("{line} HTTP/1.1\r\nHost: a\r\nContent-Length: {length}\r\n\r\n{body}")
 }
 
@@ -44,7 +44,7 @@ async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
 async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     let [put, get] = request_slot(player, size).await;
     let response =
-        send(1, web, &request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
+        connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
     assert!(response.contains("201"), "{response}");
     get
 }
@@ -59,11 +59,11 @@ pub async fn exceed_limit(
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {
-        send(1, web, &request("POST /http-bind", body.len(), &body)).await.read_until("</body>").await
+        connect_and_send(1, web, &format_http_request("POST /http-bind", body.len(), &body)).await.read_until("</body>").await
     };
     Some(match limit_name {
         "`limits.stanza_before_login`" => {
-            send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", stream_header(DOMAIN), ns::TLS, "x".repeat(10_000)))
+            connect_and_send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", stream_header(DOMAIN), ns::TLS, "x".repeat(10_000)))
                 .await
                 .read_until("</stream:stream>")
                 .await
@@ -71,12 +71,12 @@ pub async fn exceed_limit(
         "a stream header's prefixes and language" => {
             let header = stream_header(DOMAIN)
                 .replace("<stream:stream", &format!("<stream:stream xmlns:a='{}'", "n".repeat(512)));
-            send(1, xmpp, &header).await.read_until("</stream:stream>").await
+            connect_and_send(1, xmpp, &header).await.read_until("</stream:stream>").await
         }
         "connections before login" => {
             let mut last = String::new();
             while stalled.is_empty() || last.contains("features") {
-                stalled.push(send(2, xmpp, &stream_header(DOMAIN)).await);
+                stalled.push(connect_and_send(2, xmpp, &stream_header(DOMAIN)).await);
                 last = stalled.last_mut()?.read_until("features>").await;
                 assert!(stalled.len() < 500, "an eighth of 160 MiB is about 400 connections");
             }
@@ -90,7 +90,7 @@ pub async fn exceed_limit(
         }
         "incomplete BOSH requests" => {
             for _ in 0..100 {
-                stalled.push(send(3, web, &request("POST /http-bind", 270_000, &"x".repeat(14_000))).await);
+                stalled.push(connect_and_send(3, web, &format_http_request("POST /http-bind", 270_000, &"x".repeat(14_000))).await);
             }
             let refusal = first_response(&mut stalled).await;
             assert!(post(format!("{create}/>")).await.contains(" sid="));
@@ -100,7 +100,7 @@ pub async fn exceed_limit(
             let mut player = new_user(server, name).await;
             for _ in 0..33 {
                 let [put, _] = request_slot(&mut player, 1_000_000).await;
-                stalled.push(send(1, web, &request(&format!("PUT {put}"), 1_000_000, "x")).await);
+                stalled.push(connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), 1_000_000, "x")).await);
             }
             let refusal = first_response(&mut stalled).await;
             upload(&mut new_user(server, "uploader").await, web, 1_000_000).await;
@@ -108,20 +108,20 @@ pub async fn exceed_limit(
         }
         "downloads in progress" => {
             let get =
-                request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
+                format_http_request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
             let mut last = String::new();
             for _ in 0..129 {
                 assert!(stalled.is_empty() || last.contains("200"), "{last}");
-                stalled.push(send(4, web, &get).await);
+                stalled.push(connect_and_send(4, web, &get).await);
                 last = stalled.last_mut()?.read_until("\r\n").await.lines().next()?.into();
             }
-            assert!(send(1, web, &get).await.read_until("\r\n").await.contains("200"));
+            assert!(connect_and_send(1, web, &get).await.read_until("\r\n").await.contains("200"));
             last
         }
         "SOCKS5 connections" => {
             let mut replies = Vec::new();
             for host in [5; 33].into_iter().chain([1]) {
-                stalled.push(send(host, proxy, "\x05\x01\x00").await);
+                stalled.push(connect_and_send(host, proxy, "\x05\x01\x00").await);
                 replies.push(stalled.last_mut()?.read_until("\x05\x00").await.len());
             }
             if replies[31..] == [2, 0, 2] { "closed".into() } else { format!("{replies:?}") }

@@ -22,8 +22,8 @@ use vesta_tests::player::Player;
 use vesta_tests::process::vesta;
 use vesta_tests::run;
 
-const MANUAL: &str = include_str!("../../../../docs/operators/limits.md");
-const MEMORY_CAP: u64 = 160 << 20;
+const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
+const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
 const TESTED_ELSEWHERE: [(&str, &str); 35] = [
@@ -70,7 +70,7 @@ fn options(proxy: SocketAddr) -> Options {
     let pubsub =
         "{ nodes_per_account = 2, items_max = 2, item_bytes_max = 100, bytes_max = 2000, subscribers_max = 2 }";
     Options::with_overrides(&format!(
-        "limits = {{ memory = '{MEMORY_CAP} B', roster_items = 40, bytes_per_second = '100 MiB' }}
+        "limits = {{ memory = '{MEMORY_BYTES_MAX} B', roster_items = 40, bytes_per_second = '100 MiB' }}
          web = {{ http = ['127.0.0.1:0'], public_url = 'https://chat.{DOMAIN}' }}
          proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}
          [federation]
@@ -94,7 +94,7 @@ fn options(proxy: SocketAddr) -> Options {
 
 /// Parses the manual's table of limits into each row's name, default value and documented outcome.
 fn documented_limits() -> Vec<[&'static str; 3]> {
-    let table = MANUAL
+    let table = LIMITS_PAGE
         .lines()
         .skip_while(|line| !line.starts_with("| limit |"))
         .skip(2)
@@ -131,7 +131,7 @@ fn each_limit_refuses_clearly_while_others_are_served() {
         let round_trips = async {
             loop {
                 bystander.ping().await;
-                assert!(server.process.anonymous_bytes() < MEMORY_CAP, "over the cap at {}", current.get());
+                assert!(server.process.anonymous_bytes() < MEMORY_BYTES_MAX, "over the cap at {}", current.get());
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };

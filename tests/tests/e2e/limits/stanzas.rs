@@ -53,7 +53,7 @@ fn iq_set(to: &str, payload: String) -> String {
     )
 }
 
-fn pubsub(to: &str, request: String) -> String {
+fn pubsub_iq(to: &str, request: String) -> String {
     iq_set(to, format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB))
 }
 
@@ -118,7 +118,7 @@ pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Stri
         }
         "items that a pubsub request names" => {
             let items = format!("<items node='n'>{}</items>", "<item id='a'/>".repeat(101));
-            vec![pubsub("", items).replace("'set'", "'get'")]
+            vec![pubsub_iq("", items).replace("'set'", "'get'")]
         }
         "modules.archive.preferences_max" => {
             let jids = repeat_with_index(3, |at| format!("<jid>p{at}@a</jid>")).concat();
@@ -232,7 +232,7 @@ fn room_probe_stanzas(limit_name: &str, name: &str) -> Vec<String> {
 
 async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, name: &str) -> String {
     let service = if limit_name.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
-    let create = |node: &str| pubsub(&service, format!("<create node='{node}'/>"));
+    let create = |node: &str| pubsub_iq(&service, format!("<create node='{node}'/>"));
     let publish = |id: String, payload: &str, max_items: &str| {
         let options = format!(
             "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE' type='hidden'><value>{}#publish-options</value></field>\
@@ -240,7 +240,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
             ns::PUBSUB
         );
         let item = format!("<item id='{id}'><p xmlns='p'>{payload}</p></item>");
-        pubsub(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
+        pubsub_iq(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
     };
     let stanzas = match limit_name.rsplit('.').next().unwrap_or_default() {
         "nodes_per_account" => repeat_with_index(3, |at| create(&format!("{name}-{at}"))),
@@ -259,7 +259,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
         }
         "nodes_max" => return fill_pubsub_service(server).await,
         "subscriptions_per_account" => {
-            let subscribe = |at| pubsub(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
+            let subscribe = |at| pubsub_iq(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
             let stanzas = repeat_with_index(4, subscribe);
             let refusal = send_all_and_get_last_answer(player, stanzas).await;
             empty_pubsub_service(server).await;
@@ -272,7 +272,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
 
 /// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
 async fn fill_pubsub_service(server: &Single) -> String {
-    let create = |node: usize| pubsub(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
+    let create = |node: usize| pubsub_iq(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
         send_all_and_get_last_answer(
             &mut new_user(server, &format!("owner{owner}")).await,

@@ -7,15 +7,15 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
+use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{
-    assert_closed_with, ctl_json, login_outcome, mechanisms, open_tls_stream, to_xml, user_agent, user_config,
+    assert_closed_with, ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config,
 };
 
 pub(super) fn options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
         "modules.search.enabled = true\nauthentication.providers = ['ldap', 'internal']\n[authentication.ldap]\nurls = {urls:?}\nca_file = {:?}\n\
-         base_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\nbind_password = '{SERVICE_PASSWORD}'\n{extra_settings}",
+         base_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\nbind_password = '{SERVICE_PASSWORD}'\n{extra_settings}",
         ca.file
     ))
 }
@@ -36,7 +36,7 @@ async fn plain_login(access: &Access, name: &str, password: &str) -> String {
     to_xml(&player.receive_element().await)
 }
 
-async fn roster(player: &mut Player) -> Vec<String> {
+async fn fetch_roster(player: &mut Player) -> Vec<String> {
     let answer = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
     answer
         .children()
@@ -49,7 +49,7 @@ async fn roster(player: &mut Player) -> Vec<String> {
 fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let (ca, entries) = (Ca::new(directory.path(), "ca"), person("ann") + &person("ben"));
+        let (ca, entries) = (Ca::new(directory.path(), "ca"), person_ldif("ann") + &person_ldif("ben"));
         let (mut first, mut second) = (Slapd::start(&ca, &entries).await, Slapd::start(&ca, &entries).await);
         let server = Single::start_with(&options(
             &ca,
@@ -59,7 +59,7 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
         .await;
         let access = &server.access;
         access.add_user("local@vesta.example").await;
-        assert_eq!(mechanisms(&open_tls_stream(ldap_user(access, "ann")).await.1), ["PLAIN"]);
+        assert_eq!(offered_mechanisms(&open_tls_stream(ldap_user(access, "ann")).await.1), ["PLAIN"]);
         until("the first synchronization", async || {
             ctl_json(access, &format!("ldap status {DOMAIN}")).await["finished"].as_str().map(drop)
         })
@@ -119,7 +119,7 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
 fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let slapd = Slapd::start(&Ca::new(directory.path(), "unknown"), &person("ann")).await;
+        let slapd = Slapd::start(&Ca::new(directory.path(), "unknown"), &person_ldif("ann")).await;
         let urls = [format!("ldap://{}", slapd.ldap), format!("ldaps://{}", slapd.ldaps)];
         let server = Single::start_with(&options(&Ca::new(directory.path(), "ca"), &urls, "")).await;
         assert_eq!(login_outcome(&ldap_user(&server.access, "ann")).await, "temporary-auth-failure");
@@ -135,12 +135,12 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
         let groups = [
-            group("Staff", ["uid=ann", "cn=Sales"]),
-            group("Sales", ["UID=Ben", "uid=cleo", "cn=Staff"]),
-            group("Admins", ["uid=ann", "uid=ben"]),
+            group_ldif("Staff", ["uid=ann", "cn=Sales"]),
+            group_ldif("Sales", ["UID=Ben", "uid=cleo", "cn=Staff"]),
+            group_ldif("Admins", ["uid=ann", "uid=ben"]),
         ];
         let slapd =
-            Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person).concat() + &groups.concat())).await;
+            Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person_ldif).concat() + &groups.concat())).await;
         let extra_settings = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
         let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], extra_settings)).await;
         let access = &cluster.access;
@@ -160,8 +160,8 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         wait_for_list(&format!("user list {DOMAIN}"), &["ann", "ben", "cleo"]).await;
 
         let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
-        assert_eq!(roster(&mut ann).await, ["ben", "cleo"]);
-        slapd.change("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
+        assert_eq!(fetch_roster(&mut ann).await, ["ben", "cleo"]);
+        slapd.modify_entry("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
         let search = "<query xmlns='jabber:iq:search'><email>cleo@mail.example</email></query>";
         assert!(
             to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example")
@@ -173,12 +173,12 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
 
         let phone = ldap_user(access, "ben").with_device(user_agent("phone"));
         let mut ben = Player::online("ben", phone.clone()).await;
-        slapd.change("uid=ben", "changetype: delete").await;
+        slapd.modify_entry("uid=ben", "changetype: delete").await;
         assert_closed_with(&mut ben, "disabled").await;
         assert_eq!(login_outcome(&phone).await, "not-authorized");
         wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "cleo"]).await;
         wait_for_list("role list", &["ann"]).await;
-        assert_eq!(roster(&mut ann).await, ["cleo"]);
+        assert_eq!(fetch_roster(&mut ann).await, ["cleo"]);
 
         let steps =
             access.ctl_with_retry(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n").await;
@@ -190,9 +190,9 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
 fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let slapd = Slapd::start(&Ca::new(directory.path(), "ca"), &person("ann")).await;
+        let slapd = Slapd::start(&Ca::new(directory.path(), "ca"), &person_ldif("ann")).await;
         let server = Single::start().await;
-        let (access, url, service) = (&server.access, format!("ldap://{}", slapd.ldap), format!("cn=vesta,{BASE}"));
+        let (access, url, service) = (&server.access, format!("ldap://{}", slapd.ldap), format!("cn=vesta,{BASE_DN}"));
         assert!(
             access.ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "").await.stderr.contains("urls must list")
         );
@@ -202,7 +202,7 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
             "--starttls",
             "off",
             "--base-dn",
-            BASE,
+            BASE_DN,
             "--bind-dn",
             &service,
             "--logins",
@@ -226,10 +226,10 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
         let directory = tempfile::tempdir().unwrap();
         let (ca, people) = (
             Ca::new(directory.path(), "ca"),
-            String::from_iter((0..50_000).map(|number| person(&format!("u{number}")))),
+            String::from_iter((0..50_000).map(|number| person_ldif(&format!("u{number}")))),
         );
         let slapd =
-            Slapd::start(&ca, &(people + &group("Many", (0..5_000).map(|number| format!("uid=u{number}"))))).await;
+            Slapd::start(&ca, &(people + &group_ldif("Many", (0..5_000).map(|number| format!("uid=u{number}"))))).await;
         let server = Single::start_with(&options(
             &ca,
             &[format!("ldaps://{}", slapd.ldaps)],
@@ -249,7 +249,7 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
         let before = slapd.request_count();
         let mut member = Player::online("member", ldap_user(&server.access, "u7")).await;
         assert_eq!(slapd.request_count() - before, 2);
-        assert_eq!(roster(&mut member).await.len(), 4_999);
+        assert_eq!(fetch_roster(&mut member).await.len(), 4_999);
         assert_eq!(ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
     });
 }

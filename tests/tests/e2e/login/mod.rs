@@ -54,7 +54,7 @@ pub async fn open_tls_stream(config: Config) -> (Player, Element) {
     (player, features)
 }
 
-fn mechanisms(features: &Element) -> Vec<String> {
+fn offered_mechanisms(features: &Element) -> Vec<String> {
     features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
 }
 

@@ -12,7 +12,7 @@ use vesta_tests::run;
 
 use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
-pub(super) const SECRET: &str = "a secret: with & and %";
+pub(super) const CLIENT_SECRET: &str = "a secret: with & and %";
 
 pub(super) async fn start(port: u16, log: &Path) -> Process {
     let mut provider = start_node_script("provider.js", &[&port.to_string()], log, &ProcessOptions::default()).await;
@@ -20,7 +20,7 @@ pub(super) async fn start(port: u16, log: &Path) -> Process {
     provider
 }
 
-pub(super) fn bearer(access: &Access, name: &str, token: &str) -> vesta_client::Config {
+pub(super) fn bearer_token_config(access: &Access, name: &str, token: &str) -> vesta_client::Config {
     let token = vesta_client::xmpp::Secret::from(token);
     user_config(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
 }
@@ -31,7 +31,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
         let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
         let mut provider = start(address.port(), &directory.path().join("first")).await;
         let settings = format!(
-            "[authentication]\nproviders = ['oidc', 'internal']\noidc = {{ issuer = 'http://{address}', client_id = 'vesta', client_secret = '{SECRET}' }}"
+            "[authentication]\nproviders = ['oidc', 'internal']\noidc = {{ issuer = 'http://{address}', client_id = 'vesta', client_secret = '{CLIENT_SECRET}' }}"
         );
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
         let (access, http) =
@@ -39,7 +39,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
         let mint = async |query: &str| {
             http.get(format!("http://{address}/mint?{query}")).send().await.unwrap().text().await.unwrap()
         };
-        let try_token = async |name: &str, token: &str| login_outcome(&bearer(access, name, token)).await;
+        let try_token = async |name: &str, token: &str| login_outcome(&bearer_token_config(access, name, token)).await;
 
         let jwt = mint("user=ann&jwt={}").await;
         assert_eq!(try_token("ann", &jwt).await, "OAUTHBEARER");
@@ -73,7 +73,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
 
         let opaque = mint("user=ben").await;
         assert_eq!(try_token("ben", &mint("user=ben&client=other").await).await, "not-authorized");
-        let phone = bearer(access, "ben", &opaque).with_device(user_agent("phone"));
+        let phone = bearer_token_config(access, "ben", &opaque).with_device(user_agent("phone"));
         assert_eq!(
             (login_outcome(&phone).await, login_outcome(&phone).await),
             ("OAUTHBEARER".into(), "HT-SHA-256-EXPR".into())

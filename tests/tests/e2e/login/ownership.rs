@@ -6,9 +6,9 @@ use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
 use super::ldap::ldap_user;
-use super::oidc::{SECRET, bearer};
+use super::oidc::{CLIENT_SECRET, bearer_token_config};
 use super::policy::user_with_certificate;
-use super::slapd::{BASE, SERVICE_PASSWORD, Slapd, group, person};
+use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, ctl_json, ldap, login_outcome, oidc, open_tls_stream, to_xml, user_config};
 use crate::fixtures::address;
 use crate::plugins::ctl;
@@ -25,10 +25,10 @@ async fn set_providers(access: &Access, providers: &str) {
 fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let (ca, admins) = (Ca::new(directory.path(), "ca"), group("admins", ["uid=bot"]));
-        let mut slapd = Slapd::start(&ca, &["ann", "ben", "boss"].map(person).concat()).await;
+        let (ca, admins) = (Ca::new(directory.path(), "ca"), group_ldif("admins", ["uid=bot"]));
+        let mut slapd = Slapd::start(&ca, &["ann", "ben", "boss"].map(person_ldif).concat()).await;
         let settings = format!(
-            "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\n\
+            "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
              bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
             slapd.ldap, ca.file
         );
@@ -47,9 +47,9 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         assert_eq!(login_outcome(&user_config(access, "bot", PASSWORD)).await, "PLAIN");
 
         // Ben never logs in through LDAP. The LDAP entry `bot` is created after the internal account of that name.
-        for entry in [person("bot"), admins] {
+        for entry in [person_ldif("bot"), admins] {
             let (dn, attributes) = entry.trim_start_matches("dn: ").split_once('\n').unwrap();
-            slapd.change(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end())).await;
+            slapd.modify_entry(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end())).await;
         }
         let problems = ctl_json(access, &format!("ldap sync {DOMAIN}")).await["problems"].to_string();
         assert!(problems.contains("set-provider boss@") && problems.contains("set-provider bot@"), "{problems}");
@@ -65,7 +65,7 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         assert_eq!(login_outcome(&ldap_user(access, "boss")).await, "PLAIN");
         assert_eq!(provider_of(access, "boss").await, "ldap");
         for name in ["ann", "ben", "boss"] {
-            slapd.change(&format!("uid={name}"), "changetype: delete").await;
+            slapd.modify_entry(&format!("uid={name}"), "changetype: delete").await;
             assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "not-authorized", "{name}");
         }
         slapd.process.kill().await;
@@ -90,7 +90,7 @@ fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
-        let mut slapd = Slapd::start(&ca, &person("ann")).await;
+        let mut slapd = Slapd::start(&ca, &person_ldif("ann")).await;
         let mut options = ldap::options(&ca, &[format!("ldap://{}", slapd.ldap)], "");
         let providers = format!("['certificate', 'ldap']\nauthentication.client_ca_file = {:?}", ca.file);
         options.overrides = options.overrides.replace("['ldap', 'internal']", &providers);
@@ -99,7 +99,7 @@ fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
         let mut ann = Player::online("ann", certificate_user("ann")).await;
         assert_eq!(login_outcome(&certificate_user("sensor")).await, "EXTERNAL");
 
-        slapd.change("uid=ann", "changetype: delete").await;
+        slapd.modify_entry("uid=ann", "changetype: delete").await;
         assert_eq!(login_outcome(&certificate_user("ann")).await, "account-disabled");
         ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await;
         assert_closed_with(&mut ann, "disabled").await;
@@ -125,14 +125,14 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
         let settings = format!(
             "modules.registration.enabled = true\nmodules.muc.administrators = ['warden@{DOMAIN}']\n\
              [authentication]\nproviders = ['oidc', 'internal']\n\
-             oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta', client_secret = '{SECRET}' }}"
+             oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta', client_secret = '{CLIENT_SECRET}' }}"
         );
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
         let (access, http) = (&cluster.access, reqwest::Client::builder().no_proxy().build().unwrap());
         let sign_on = async |name: &str, provider_username: &str| {
             let minted =
                 http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
-            login_outcome(&bearer(access, name, &minted.text().await.unwrap())).await
+            login_outcome(&bearer_token_config(access, name, &minted.text().await.unwrap())).await
         };
         assert!(register(access, "chief").await.contains("type='result'"));
         assert!(register(access, "warden").await.contains("<conflict"));
@@ -163,9 +163,9 @@ fn ldap_roles_are_revoked_when_the_provider_is_removed() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
-        let slapd = Slapd::start(&ca, &[person("ann"), group("admins", ["uid=ann"])].concat()).await;
+        let slapd = Slapd::start(&ca, &[person_ldif("ann"), group_ldif("admins", ["uid=ann"])].concat()).await;
         let settings = format!(
-            "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE}'\nbind_dn = 'cn=vesta,{BASE}'\n\
+            "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
              bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
             slapd.ldap, ca.file
         );

@@ -13,9 +13,9 @@ use vesta_tests::pki::Ca;
 use vesta_tests::player::Player;
 use vesta_tests::{run, until};
 
-use super::{ctl_json, login_outcome, mechanisms, open_tls_stream, to_xml, user_agent, user_config};
+use super::{ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config};
 
-fn tls(
+fn client_tls_config(
     access: &Access,
     version: &'static SupportedProtocolVersion,
     is_post_quantum: bool,
@@ -39,7 +39,7 @@ pub(super) fn user_with_certificate(access: &Access, name: &str, ca: &Ca, addres
     let issued = ca.issue("ann@vesta.example", addresses.iter().map(name_of).collect());
     let key = PrivateKeyDer::try_from(issued.key.serialize_der()).expect("a key");
     let tls =
-        tls(access, &rustls::version::TLS13, true).with_client_auth_cert(vec![issued.certificate.der().clone()], key);
+        client_tls_config(access, &rustls::version::TLS13, true).with_client_auth_cert(vec![issued.certificate.der().clone()], key);
     user_config(access, name, "").with_client_certificate(Arc::new(tls.expect("a certificate that fits its key")))
 }
 
@@ -78,7 +78,7 @@ fn guests_chat_only_locally_and_their_accounts_are_removed_at_logout() {
             .await;
         let config = access.client(guests, 0).anonymous();
         until("the new provider", async || {
-            (mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
+            (offered_mechanisms(&open_tls_stream(config.clone()).await.1) == ["ANONYMOUS"]).then_some(())
         })
         .await;
         assert!(login_outcome(&user_config(access, "ann", "").anonymous()).await.contains("offers no mechanism"));
@@ -130,7 +130,7 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
             [(&rustls::version::TLS12, "requires TLS 1.3"), (&rustls::version::TLS13, "X25519MLKEM768")]
         {
             let refusal = login_outcome(
-                &ann.clone().with_trust(Trust::Custom(Arc::new(tls(access, version, false).with_no_client_auth()))),
+                &ann.clone().with_trust(Trust::Custom(Arc::new(client_tls_config(access, version, false).with_no_client_auth()))),
             )
             .await;
             assert!(refusal.contains(reason), "{refusal}");
@@ -141,32 +141,32 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
 /// Checks that a guest cannot reach remote servers through rooms, pubsub nodes or push registrations, which all send to JIDs that the user
 /// supplies.
 async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &str) {
-    const MUC: &str = "http://jabber.org/protocol/muc";
-    const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+    const MUC_NS: &str = "http://jabber.org/protocol/muc";
+    const PUBSUB_NS: &str = "http://jabber.org/protocol/pubsub";
     let (room, remote) = (format!("lobby@rooms.{host}"), "x@remote.example");
-    guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC}'/></presence>")).await;
+    guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC_NS}'/></presence>")).await;
     guest.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
     guest
-        .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC}#user'><invite to='{remote}'/></x></message>"))
+        .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC_NS}#user'><invite to='{remote}'/></x></message>"))
         .await;
     assert!(
         to_xml(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await)
             .contains("Guests cannot")
     );
-    guest.send_iq("type='set'", &format!("<pubsub xmlns='{PUBSUB}'><create node='n'/></pubsub>")).await;
+    guest.send_iq("type='set'", &format!("<pubsub xmlns='{PUBSUB_NS}'><create node='n'/></pubsub>")).await;
     let admins = format!("<field var='muc#roomconfig_roomadmins'><value>{remote}</value></field>");
     let subscription =
         format!("<subscriptions node='n'><subscription jid='{remote}' subscription='subscribed'/></subscriptions>");
     for (to, request) in [
         (
             format!("to='{room}'"),
-            format!("<query xmlns='{MUC}#admin'><item affiliation='member' jid='{remote}'/></query>"),
+            format!("<query xmlns='{MUC_NS}#admin'><item affiliation='member' jid='{remote}'/></query>"),
         ),
         (
             format!("to='{room}'"),
-            format!("<query xmlns='{MUC}#owner'><x xmlns='jabber:x:data' type='submit'>{admins}</x></query>"),
+            format!("<query xmlns='{MUC_NS}#owner'><x xmlns='jabber:x:data' type='submit'>{admins}</x></query>"),
         ),
-        (String::new(), format!("<pubsub xmlns='{PUBSUB}#owner'>{subscription}</pubsub>")),
+        (String::new(), format!("<pubsub xmlns='{PUBSUB_NS}#owner'>{subscription}</pubsub>")),
         (String::new(), "<enable xmlns='urn:xmpp:push:0' jid='push.remote.example' node='n'/>".into()),
     ] {
         let answer = to_xml(&guest.send_iq(&format!("type='set' {to}"), &request).await);

@@ -12,7 +12,7 @@ use crate::fixtures::address;
 use crate::plugins::ctl;
 
 const ANN: &str = "ann@vesta.example";
-const BIND: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
+const BIND_REQUEST: &str = "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
 
 /// Returns a stream that has authenticated but has not bound a resource.
 async fn unbound_stream(access: &Access) -> Player {
@@ -42,7 +42,7 @@ async fn assert_revoked_streams_cannot_bind(access: &Access) {
                 .await;
         }
         for stream in &mut streams {
-            stream.send(BIND).await;
+            stream.send(BIND_REQUEST).await;
             assert_closed_with(stream, "").await;
         }
     }
@@ -50,11 +50,11 @@ async fn assert_revoked_streams_cannot_bind(access: &Access) {
     let (mut revoked, _) = authenticate_with_password(access, "").await;
     let device = ctl_json(access, &format!("user clients {ANN}")).await["items"][0]["id"].take();
     ctl(access, &format!("user revoke {ANN} {}", device.as_str().expect("an id"))).await;
-    revoked.send(BIND).await;
+    revoked.send(BIND_REQUEST).await;
     assert_closed_with(&mut revoked, "revoked").await;
 
     let mut current = unbound_stream(access).await;
-    current.send(BIND).await;
+    current.send(BIND_REQUEST).await;
     assert_eq!(current.receive_element().await.attribute("type"), Some("result"));
 }
 

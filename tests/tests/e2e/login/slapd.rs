@@ -7,7 +7,7 @@ use vesta_tests::deployment::free_address;
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
 
-pub const BASE: &str = "dc=verona,dc=example";
+pub const BASE_DN: &str = "dc=verona,dc=example";
 pub const SERVICE_PASSWORD: &str = "service secret";
 
 pub struct Slapd {
@@ -18,16 +18,16 @@ pub struct Slapd {
 }
 
 /// The LDIF entry of a user whose password is `NAME's password`.
-pub fn person(name: &str) -> String {
+pub fn person_ldif(name: &str) -> String {
     format!(
-        "dn: uid={name},{BASE}\nobjectClass: inetOrgPerson\nuid: {name}\ncn: {name} Capulet\nsn: Capulet\nmail: {name}@mail.example\nuserPassword: {name}'s password\n\n"
+        "dn: uid={name},{BASE_DN}\nobjectClass: inetOrgPerson\nuid: {name}\ncn: {name} Capulet\nsn: Capulet\nmail: {name}@mail.example\nuserPassword: {name}'s password\n\n"
     )
 }
 
 /// The LDIF entry of a group. `members` are RDNs, such as `uid=ann`.
-pub fn group<S: AsRef<str>>(name: &str, members: impl IntoIterator<Item = S>) -> String {
-    let members: String = members.into_iter().map(|member| format!("member: {},{BASE}\n", member.as_ref())).collect();
-    format!("dn: cn={name},{BASE}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
+pub fn group_ldif<S: AsRef<str>>(name: &str, members: impl IntoIterator<Item = S>) -> String {
+    let members: String = members.into_iter().map(|member| format!("member: {},{BASE_DN}\n", member.as_ref())).collect();
+    format!("dn: cn={name},{BASE_DN}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
 }
 
 impl Slapd {
@@ -42,10 +42,10 @@ impl Slapd {
         let config = format!(
             "{schemas}modulepath /usr/lib/ldap\nmoduleload back_mdb\nTLSCertificateFile {path}/server.pem\nTLSCertificateKeyFile {path}/server.key\n\
              allow bind_anon_dn\nsizelimit size.soft=3 size.hard=3 size.prtotal=unlimited\n\
-             database mdb\nsuffix {BASE}\nrootdn cn=root,{BASE}\nrootpw root\ndirectory {path}\nmaxsize 1000000000\ndbnosync\nindex objectClass,uid eq\n"
+             database mdb\nsuffix {BASE_DN}\nrootdn cn=root,{BASE_DN}\nrootpw root\ndirectory {path}\nmaxsize 1000000000\ndbnosync\nindex objectClass,uid eq\n"
         );
         let top = format!(
-            "dn: {BASE}\nobjectClass: domain\ndc: verona\n\ndn: cn=vesta,{BASE}\nobjectClass: applicationProcess\nobjectClass: simpleSecurityObject\n\
+            "dn: {BASE_DN}\nobjectClass: domain\ndc: verona\n\ndn: cn=vesta,{BASE_DN}\nobjectClass: applicationProcess\nobjectClass: simpleSecurityObject\n\
              cn: vesta\nuserPassword: {SERVICE_PASSWORD}\n\n"
         );
         std::fs::write(directory.path().join("slapd.conf"), config).expect("a writable directory");
@@ -64,10 +64,10 @@ impl Slapd {
     }
 
     /// Applies an LDIF change to one entry.
-    pub async fn change(&self, rdn: &str, change: &str) {
+    pub async fn modify_entry(&self, rdn: &str, change: &str) {
         let file = self.directory.path().join("change.ldif");
-        std::fs::write(&file, format!("dn: {rdn},{BASE}\n{change}\n")).expect("a writable directory");
-        let (url, root) = (format!("ldap://{}", self.ldap), format!("cn=root,{BASE}"));
+        std::fs::write(&file, format!("dn: {rdn},{BASE_DN}\n{change}\n")).expect("a writable directory");
+        let (url, root) = (format!("ldap://{}", self.ldap), format!("cn=root,{BASE_DN}"));
         run_program(
             "ldapmodify",
             &["-x", "-H", &url, "-D", &root, "-w", "root", "-f", file.to_str().expect("a plain path")],

@@ -12,7 +12,7 @@ use crate::login::{ctl_json, login_outcome, user_config};
 /// Sends `word` repeatedly until the recipient receives it as `expected`.
 async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected: &str) {
     until(expected, async || {
-        from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full));
+        from.send(format!("<message to='{}' type='chat' id='probe'><body>{word}</body></message>", to.full_jid));
         xml(&to.expect(&["id='probe'"]).await).contains(&format!("<body>{expected}</body>")).then_some(())
     })
     .await;
@@ -43,7 +43,7 @@ fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
             if command.starts_with("enable") {
                 let listed = &ctl_json(access, "plugin list").await["items"][0];
                 assert!(listed["status"] == "working" && listed["calls"].as_u64() >= Some(12), "{listed}");
-                (0..200).for_each(|number| senders[0].chat(&romeo.bare, &format!("n{number}")));
+                (0..200).for_each(|number| senders[0].chat(&romeo.bare_jid, &format!("n{number}")));
                 for number in 0..200 {
                     assert_eq!(romeo.expect(&["<body>n"]).await.attribute("id"), Some(&*format!("n{number}")));
                 }
@@ -90,7 +90,7 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
             romeo
                 .send_iq("type='get'", "<query xmlns='urn:example:oracle'/>")
                 .await
-                .contains(&format!(">{}<", romeo.full))
+                .contains(&format!(">{}<", romeo.full_jid))
         );
         assert!(
             romeo
@@ -103,10 +103,10 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
             .await;
         assert!(features.contains("urn:example:oracle"));
 
-        ["slow", "drop", "reject", "rewrite", "garbage"].iter().for_each(|body| romeo.chat(&juliet.bare, body));
-        romeo.chat(&nurse.bare, "unselected");
+        ["slow", "drop", "reject", "rewrite", "garbage"].iter().for_each(|body| romeo.chat(&juliet.bare_jid, body));
+        romeo.chat(&nurse.bare_jid, "unselected");
         nurse.expect(&[">unselected<"]).await;
-        nurse.chat(&juliet.bare, "overtaking");
+        nurse.chat(&juliet.bare_jid, "overtaking");
         for expected in [">overtaking<", ">slow<", ">rewritten</body><x xmlns='urn:x'/>", ">garbage<"] {
             let message = loop {
                 match xml(&juliet.expect(&["<message"]).await) {
@@ -126,7 +126,7 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
             user.expect(&["<subject"]).await;
         }
         romeo.chat(&format!("{room}/J"), "whom");
-        juliet.expect(&[&format!("<body>{}</body>", juliet.bare)]).await;
+        juliet.expect(&[&format!("<body>{}</body>", juliet.bare_jid)]).await;
 
         // A stanza that is still at the plug-in is delivered even if its sender closes the stream.
         let mut short_session = Player::logged_in("brief", user_config(access, "nurse", PASSWORD)).await;
@@ -138,11 +138,11 @@ fn a_plug_in_filters_answers_authenticates_and_sends() {
         juliet.expect(&["id='last'"]).await;
 
         ctl(access, &format!("plugin set {fields} --timeout 1s --on-failure closed")).await;
-        ["slow", "quick"].iter().for_each(|body| romeo.chat(&juliet.bare, body));
+        ["slow", "quick"].iter().for_each(|body| romeo.chat(&juliet.bare_jid, body));
         romeo.expect(&["id='slow'", "type='wait'", "<internal-server-error"]).await;
         juliet.expect(&[">quick<"]).await;
         probe.kill().await;
-        romeo.chat(&juliet.bare, "closed");
+        romeo.chat(&juliet.bare_jid, "closed");
         romeo.expect(&["id='closed'", "<internal-server-error"]).await;
         assert_eq!(ctl_json(access, "plugin list").await["items"][0]["status"], "failing");
         assert_eq!(login_outcome(&user_config(access, "guest", "sesame")).await, "temporary-auth-failure");

@@ -72,8 +72,8 @@ fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
         );
         until("the server", async || http::get(single.http, "/readyz").await.filter(|it| it.0 == 200)).await;
         let [mut romeo, mut juliet] = online(&single.access, ["romeo", "juliet"]).await;
-        romeo.chat(&juliet.bare, "wherefore");
-        romeo.chat(&juliet.bare, "why");
+        romeo.chat(&juliet.bare_jid, "wherefore");
+        romeo.chat(&juliet.bare_jid, "why");
         romeo.expect(&["id='wherefore'", "at most 5 characters"]).await;
         juliet.expect(&[">why<"]).await;
         assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
@@ -88,7 +88,7 @@ fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
         let has_draft = async |name: &str| {
             let file = single.directory().join(name);
             let file = file.to_str().unwrap();
-            run_program(&program, &["export", "--data", data, "--config", config, "--account", &romeo.bare, file])
+            run_program(&program, &["export", "--data", data, "--config", config, "--account", &romeo.bare_jid, file])
                 .await;
             let unzip = "import sys, zipfile; print(zipfile.ZipFile(sys.argv[1]).read('elsewhere.xml'))";
             run_program("python3", &["-c", unzip, file]).await.contains(">wherefore</draft>")

@@ -21,14 +21,14 @@ fn rules_reject_mask_report_and_accept() {
         for command in [
             format!("group create {DOMAIN} capulets"),
             format!("group add {DOMAIN} capulets tybalt"),
-            format!("rule add 1-prince allow --senders {}", prince.bare),
+            format!("rule add 1-prince allow --senders {}", prince.bare_jid),
             "rule add 2-oaths mask --pattern pl[a4]gue --kinds message --kinds presence".into(),
-            format!("rule add 3-poison report --pattern poison --notify {}", prince.bare),
+            format!("rule add 3-poison report --pattern poison --notify {}", prince.bare_jid),
             format!(
                 "rule add 4-feud reject --senders group:capulets@{DOMAIN} --recipients {} --text Peace!",
-                romeo.bare
+                romeo.bare_jid
             ),
-            format!("rule add 5-friends auto-accept --senders {DOMAIN} --recipients {}", juliet.bare),
+            format!("rule add 5-friends auto-accept --senders {DOMAIN} --recipients {}", juliet.bare_jid),
         ] {
             ctl(access, &command).await;
         }
@@ -44,29 +44,29 @@ fn rules_reject_mask_report_and_accept() {
             assert!(errors.contains(cause), "{errors}");
         }
 
-        romeo.send(format!("<message to='{}' type='chat'><body>A PL4GUE and poison</body></message>", juliet.bare));
+        romeo.send(format!("<message to='{}' type='chat'><body>A PL4GUE and poison</body></message>", juliet.bare_jid));
         juliet.expect(&[">A *** and poison<"]).await;
-        prince.expect(&["The rule 3-poison", &romeo.full, "and poison"]).await;
-        prince.chat(&juliet.bare, "plague");
+        prince.expect(&["The rule 3-poison", &romeo.full_jid, "and poison"]).await;
+        prince.chat(&juliet.bare_jid, "plague");
         juliet.expect(&[">plague<"]).await;
         juliet.send("<presence><status>plague</status></presence>");
         juliet.expect(&["<status>***<"]).await;
 
         until("the group to be read", async || {
-            tybalt.chat(&romeo.bare, "villain");
-            tybalt.send_iq(&format!("type='get' to='{}'", romeo.bare), "<ping xmlns='urn:xmpp:ping'/>").await;
+            tybalt.chat(&romeo.bare_jid, "villain");
+            tybalt.send_iq(&format!("type='get' to='{}'", romeo.bare_jid), "<ping xmlns='urn:xmpp:ping'/>").await;
             tybalt.unmatched.iter().any(|it| xml(it).contains("Peace!")).then_some(())
         })
         .await;
-        tybalt.chat(&juliet.bare, "cousin");
+        tybalt.chat(&juliet.bare_jid, "cousin");
         juliet.expect(&[">cousin<"]).await;
 
-        romeo.send(format!("<presence type='subscribe' to='{}'/>", juliet.bare));
+        romeo.send(format!("<presence type='subscribe' to='{}'/>", juliet.bare_jid));
         romeo.expect(&["type='subscribed'"]).await;
-        romeo.expect(&["<presence", &format!("from='{}'", juliet.full)]).await;
+        romeo.expect(&["<presence", &format!("from='{}'", juliet.full_jid)]).await;
 
         let component = Component::new(COMPONENT, "secret", "127.0.0.1", listen.port()).unwrap();
-        component.link().send(stanza::chat(Jid::parse(&juliet.bare).unwrap(), "foreign plague")).await.unwrap();
+        component.link().send(stanza::chat(Jid::parse(&juliet.bare_jid).unwrap(), "foreign plague")).await.unwrap();
         tokio::select! {
             ended = component.run() => panic!("{ended:?}"),
             _ = juliet.expect(&[">foreign ***<"]) => {}
@@ -80,10 +80,10 @@ fn rule_between_two_users_also_applies_through_a_room() {
         let single = Single::start().await;
         let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
         let room = format!("street@rooms.{DOMAIN}");
-        ctl(&single.access, &format!("room create {room} --owner {}", romeo.bare)).await;
+        ctl(&single.access, &format!("room create {room} --owner {}", romeo.bare_jid)).await;
         ctl(
             &single.access,
-            &format!("rule add feud reject --senders {} --recipients {} --text Peace!", tybalt.bare, romeo.bare),
+            &format!("rule add feud reject --senders {} --recipients {} --text Peace!", tybalt.bare_jid, romeo.bare_jid),
         )
         .await;
         for (user, nick) in [(&mut romeo, "R"), (&mut tybalt, "T")] {
@@ -92,14 +92,14 @@ fn rule_between_two_users_also_applies_through_a_room() {
         }
         tybalt.chat(&format!("{room}/R"), "villain");
         tybalt.expect(&["Peace!", "villain"]).await;
-        let invitation = format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare);
+        let invitation = format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare_jid);
         tybalt.send(format!("<message to='{room}'>{invitation}</message>"));
         tybalt.expect(&["Peace!", "<invite"]).await;
         romeo.chat(&format!("{room}/T"), "cousin");
         tybalt.expect(&["cousin"]).await;
 
-        ctl(&single.access, &format!("rule add exile reject --senders {} --text Banished!", romeo.bare)).await;
-        ctl(&single.access, &format!("rule add cousins allow --recipients {}", tybalt.bare)).await;
+        ctl(&single.access, &format!("rule add exile reject --senders {} --text Banished!", romeo.bare_jid)).await;
+        ctl(&single.access, &format!("rule add cousins allow --recipients {}", tybalt.bare_jid)).await;
         romeo.chat(&format!("{room}/R"), "alone");
         romeo.expect(&["Banished!"]).await;
         romeo.chat(&format!("{room}/T"), "farewell");

@@ -13,11 +13,11 @@ use crate::plugins::ctl;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 /// Settings that open the listeners on free ports, and disable the expiry of uploaded files.
-pub const SETTINGS: &str = "console.http = '127.0.0.1:0'\nweb.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\n\
+pub const WEB_SETTINGS: &str = "console.http = '127.0.0.1:0'\nweb.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\n\
     web.public_url = 'https://chat.vesta.example'\nmodules.upload.keep_seconds = 0";
 const FILE_CONTENT: &str = "A plague o' both your houses";
 
-fn http() -> reqwest::Client {
+fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().expect("a client")
 }
 
@@ -47,7 +47,7 @@ pub async fn verify_data(access: &Access, router: &Process, host: &str, ids: &Bi
     ] {
         assert!(ctl(access, &command).await.contains(expected), "{command}");
     }
-    let users = http().get(format!("{}/api/v1/users", console_url(router))).bearer_auth(&ids.0["token"]);
+    let users = http_client().get(format!("{}/api/v1/users", console_url(router))).bearer_auth(&ids.0["token"]);
     assert_eq!(users.send().await.expect("a response").status(), 200);
     let paris = access.client(&format!("paris@{host}"), 0);
     assert_eq!(login_outcome(&paris).await, "not-authorized");
@@ -63,12 +63,12 @@ pub async fn upload(access: &Access, process: &mut Process, host: &str, ids: &mu
     let [put, get] =
         ["put", "get"].map(|name| slot.child(ns::HTTP_UPLOAD, name)?.attribute("url")?.strip_prefix(PUBLIC_URL));
     let url = format!("http://{}{}", crate::web::listener_address(process, "http").await, put.expect("a URL"));
-    assert_eq!(http().put(url).body(FILE_CONTENT).send().await.expect("a response").status(), 201);
+    assert_eq!(http_client().put(url).body(FILE_CONTENT).send().await.expect("a response").status(), 201);
     ids.0.insert("file".into(), get.expect("a URL").into());
 }
 
 pub async fn download(process: &mut Process, ids: &Bindings) {
-    let response = http()
+    let response = http_client()
         .get(format!("http://{}{}", crate::web::listener_address(process, "http").await, ids.0["file"]))
         .send()
         .await;

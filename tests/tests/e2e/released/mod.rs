@@ -46,7 +46,7 @@ impl Release {
         let (base, data_archive) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
         // The harness sets this key by its original name, which every release accepts.
         let base = base.replace("\ndrain_timeout =", "\ndrain =");
-        let overrides = if self == FIRST_RELEASE { "" } else { administration::SETTINGS }.into();
+        let overrides = if self == FIRST_RELEASE { "" } else { administration::WEB_SETTINGS }.into();
         Options { base, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 

@@ -15,12 +15,12 @@ const RELEASE: Release = SECOND_RELEASE;
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
 const ENTRIES_FOR_A_SNAPSHOT: usize = 1_100;
 
-fn write(name: &str, text: String) {
+fn write_release_file(name: &str, text: String) {
     std::fs::write(RELEASE.file(name), text).expect("a writable directory");
 }
 
 fn write_ids(name: &str, ids: &Bindings) {
-    write(name, format!("{:#}\n", serde_json::json!(ids.0)));
+    write_release_file(name, format!("{:#}\n", serde_json::json!(ids.0)));
 }
 
 async fn store_everything(access: &Access) -> Bindings {
@@ -34,7 +34,7 @@ async fn store_everything(access: &Access) -> Bindings {
 fn record_a_release() {
     assert!(!RELEASE.file("raft.tar.gz").exists(), "release {} is already recorded", RELEASE.0);
     run(async {
-        write("vesta.toml", vesta(&["config", "print-default"], "").await.expect_success());
+        write_release_file("vesta.toml", vesta(&["config", "print-default"], "").await.expect_success());
         record_single().await;
         record_cluster().await;
     });
@@ -56,9 +56,9 @@ async fn record_single() {
     for (command, target) in [("backup", backup), ("export", export)] {
         vesta(&[command, target, "--data", data, "--config", config], "").await.expect_success();
     }
-    pack(&paths[0], "backup.tar.gz");
+    create_tar_archive(&paths[0], "backup.tar.gz");
     assert!(single.process.terminate().await.success());
-    pack(&single.access.admin_data_directory, "sqlite.tar.gz");
+    create_tar_archive(&single.access.admin_data_directory, "sqlite.tar.gz");
 }
 
 async fn record_cluster() {
@@ -77,11 +77,11 @@ async fn record_cluster() {
     let unlinked = async || (http::metric(router.http, "vesta_router_managers").await == Some(0)).then_some(());
     until("the router to lose its connection managers", unlinked).await;
     assert!(router.process.terminate().await.success());
-    pack(&router.data_directory(), "raft.tar.gz");
+    create_tar_archive(&router.data_directory(), "raft.tar.gz");
     let dump = run_to_success(Command::new("pg_dump").args(["--no-owner", "--no-privileges", &database]));
     // Older versions of psql do not know these two commands.
     let is_portable = |line: &&str| !line.starts_with("\\restrict") && !line.starts_with("\\unrestrict");
-    write("postgres.sql", dump.lines().filter(is_portable).map(|line| format!("{line}\n")).collect());
+    write_release_file("postgres.sql", dump.lines().filter(is_portable).map(|line| format!("{line}\n")).collect());
 }
 
 /// Makes the shard of `write_session.xmpp`'s account take a snapshot.
@@ -95,7 +95,7 @@ async fn force_snapshot(access: &Access) {
     player.close_stream().await;
 }
 
-fn pack(directory: &Path, archive: &str) {
+fn create_tar_archive(directory: &Path, archive: &str) {
     let mut tar = Command::new("tar");
     tar.args(["--sparse", "--exclude=*.sock", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
     run_to_success(tar.arg(RELEASE.file(archive)).arg("-C").arg(directory).arg("."));

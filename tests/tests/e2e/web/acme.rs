@@ -10,7 +10,7 @@ use vesta_tests::{run, until};
 
 use super::{listener_address, options};
 
-fn start(program: &str, arguments: &str, directory: &Path) -> Process {
+fn start_pebble_program(program: &str, arguments: &str, directory: &Path) -> Process {
     let environment = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")];
     let process_options = ProcessOptions {
         environment: environment.map(|(name, value)| (name.into(), value.into())).into(),
@@ -20,7 +20,7 @@ fn start(program: &str, arguments: &str, directory: &Path) -> Process {
     Process::start_program(program, &system_program(program), &arguments, &log, &process_options)
 }
 
-fn client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> reqwest::Client {
+fn https_client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> reqwest::Client {
     reqwest::Client::builder().no_proxy().resolve(name, address).tls_certs_only([root]).build().expect("a client")
 }
 
@@ -38,9 +38,9 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
         std::fs::write(directory.join("pebble.json"), config.to_string()).unwrap();
         let arguments =
             format!("-dns01={dns} -management={dns_management} -defaultIPv6= -http01= -https01= -tlsalpn01=");
-        let _dns = start("pebble-challtestsrv", &arguments, directory);
+        let _dns = start_pebble_program("pebble-challtestsrv", &arguments, directory);
         let mut pebble =
-            start("pebble", &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()), directory);
+            start_pebble_program("pebble", &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()), directory);
         pebble.wait_for_log("ACME directory available").await;
 
         let settings = format!(
@@ -62,20 +62,20 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
         };
         let check = async {
             let trust = reqwest::Certificate::from_der(&pebble_certificate.der).unwrap();
-            let root = client(trust, "unused", management).get(format!("https://{management}/roots/0")).send().await;
+            let root = https_client(trust, "unused", management).get(format!("https://{management}/roots/0")).send().await;
             let root = reqwest::Certificate::from_pem(&root.unwrap().bytes().await.unwrap()).unwrap();
             for manager in &mut cluster.managers {
                 let https = listener_address(&mut manager.process, "https").await;
                 for name in [DOMAIN, "chat.vesta.example"] {
                     let (client, url) =
-                        (client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));
+                        (https_client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));
                     until("a certificate from Pebble", async || client.get(&url).send().await.ok()).await;
                 }
             }
             for router in &cluster.routers {
                 let log = router.process.log();
                 let port = log.split("https://localhost:").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
-                let client = client(root.clone(), DOMAIN, ([127, 0, 0, 1], 0).into());
+                let client = https_client(root.clone(), DOMAIN, ([127, 0, 0, 1], 0).into());
                 let url = format!("https://{DOMAIN}:{port}/");
                 until("the certificate at the console", async || client.get(&url).send().await.ok()).await;
             }

@@ -6,7 +6,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Single};
 use vesta_tests::run;
 use vesta_xmpp::{Element, ns};
 
-use super::{auth, body, chat, http, listener_address, online, options};
+use super::{plain_auth_xml, body_text, chat_xml, http_client, listener_address, online, options};
 
 /// A client behind a round-robin load balancer.
 struct Client {
@@ -16,7 +16,7 @@ struct Client {
 }
 
 async fn post(manager: SocketAddr, request: String) -> Element {
-    let response = http().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
+    let response = http_client().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
     assert_eq!(response.status(), 200);
     Element::parse(&response.bytes().await.expect("a body")).expect("an XML document")
 }
@@ -30,7 +30,7 @@ impl Client {
         let created = post(managers[0], bosh_body(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
         assert!(created.child(ns::STREAM, "features").is_some(), "{created:?}");
         let mut client = Self { managers, sid: created.attribute("sid").expect("a session").into(), rid: 100 };
-        assert!(client.send("", &auth()).await.child(ns::SASL, "success").is_some());
+        assert!(client.send("", &plain_auth_xml()).await.child(ns::SASL, "success").is_some());
         assert!(client.send("xmpp:restart='true'", "").await.child(ns::STREAM, "features").is_some());
         let bind = format!(
             "<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='{}'><resource>pc</resource></bind></iq>",
@@ -63,11 +63,11 @@ fn session_works_behind_a_round_robin_load_balancer() {
         let mut romeo = Client::log_in(managers).await;
         for text in ["0", "1", "2", "3"] {
             let echo = async {
-                juliet.wait_for("romeo's message", |it| body(it) == text).await;
-                juliet.send(&chat("romeo", text)).await;
+                juliet.wait_for("romeo's message", |it| body_text(it) == text).await;
+                juliet.send(&chat_xml("romeo", text)).await;
             };
-            let (response, ()) = tokio::join!(romeo.send("", &chat("juliet", text)), echo);
-            assert_eq!(response.child(ns::CLIENT, "message").map(body).as_deref(), Some(text));
+            let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", text)), echo);
+            assert_eq!(response.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
             romeo.rid -= 1;
             assert_eq!(romeo.send("", "").await, response, "a retransmitted request gets the same response");
         }
@@ -75,10 +75,10 @@ fn session_works_behind_a_round_robin_load_balancer() {
         // The second manager is holding this request when the manager that owns the session is killed.
         romeo.managers.remove(0);
         let kill = async {
-            juliet.wait_for("romeo's last message", |it| body(it) == "last").await;
+            juliet.wait_for("romeo's last message", |it| body_text(it) == "last").await;
             cluster.managers[0].process.kill().await;
         };
-        let (response, ()) = tokio::join!(romeo.send("", &chat("juliet", "last")), kill);
+        let (response, ()) = tokio::join!(romeo.send("", &chat_xml("juliet", "last")), kill);
         assert_eq!(response.attribute("condition"), Some("item-not-found"));
     });
 }
@@ -139,9 +139,9 @@ fn bad_requests_get_their_terminal_conditions() {
         assert_eq!(error.attribute("condition"), Some("remote-stream-error"));
         assert!(error.child(ns::STREAM, "error").is_some());
 
-        let end = Client::log_in(vec![http]).await.send("type='terminate'", &chat("juliet", "bye")).await;
+        let end = Client::log_in(vec![http]).await.send("type='terminate'", &chat_xml("juliet", "bye")).await;
         assert_eq!((end.attribute("type"), end.attribute("condition")), (Some("terminate"), None));
-        juliet.wait_for("the last message", |it| body(it) == "bye").await;
+        juliet.wait_for("the last message", |it| body_text(it) == "bye").await;
     });
 }
 
@@ -159,13 +159,13 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
         let mut romeo = Client::log_in(managers).await;
         for text in ["0", "1"] {
             tokio::select! {
-                response = romeo.send("", &chat("juliet", text)) => panic!("the request is not held: {response:?}"),
-                _ = juliet.wait_for("romeo's message", |it| body(it) == text) => {}
+                response = romeo.send("", &chat_xml("juliet", text)) => panic!("the request is not held: {response:?}"),
+                _ = juliet.wait_for("romeo's message", |it| body_text(it) == text) => {}
             }
             juliet.ping().await;
-            juliet.send(&chat("romeo", text)).await;
+            juliet.send(&chat_xml("romeo", text)).await;
             juliet.ping().await;
-            assert_eq!(romeo.send("", "").await.child(ns::CLIENT, "message").map(body).as_deref(), Some(text));
+            assert_eq!(romeo.send("", "").await.child(ns::CLIENT, "message").map(body_text).as_deref(), Some(text));
             romeo.managers.reverse();
         }
     });
@@ -185,12 +185,12 @@ fn request_is_processed_although_its_connection_closes_immediately() {
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let Client { managers, sid, rid } = Client::log_in(managers).await;
         for rid in rid + 1..rid + 21 {
-            let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat("juliet", &rid.to_string()));
+            let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat_xml("juliet", &rid.to_string()));
             let request =
                 format!("POST /http-bind HTTP/1.1\r\nHost: {DOMAIN}\r\nContent-Length: {}\r\n\r\n{xml}", xml.len());
             let connection = std::net::TcpStream::connect(managers[rid % managers.len()]);
             connection.and_then(|mut it| it.write_all(request.as_bytes())).expect("the request is sent");
-            juliet.wait_for("romeo's message", |it| body(it) == rid.to_string()).await;
+            juliet.wait_for("romeo's message", |it| body_text(it) == rid.to_string()).await;
         }
     });
 }

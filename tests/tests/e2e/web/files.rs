@@ -12,12 +12,12 @@ use vesta_tests::raw::RawConnection;
 use vesta_tests::{run, until};
 use vesta_xmpp::ns;
 
-use super::{PUBLIC_URL, http, listener_address, online, options};
+use super::{PUBLIC_URL, http_client, listener_address, online, options};
 
 /// The PUT and GET paths of an upload slot.
 struct Slot {
-    put: String,
-    get: String,
+    put_path: String,
+    get_path: String,
 }
 
 async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
@@ -28,16 +28,16 @@ async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &s
         let url = response.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url")?;
         url.strip_prefix(PUBLIC_URL).map(str::to_owned)
     };
-    path("put").zip(path("get")).map(|(put, get)| Slot { put, get }).unwrap_or_else(|| panic!("{response:?}"))
+    path("put").zip(path("get")).map(|(put_path, get_path)| Slot { put_path, get_path }).unwrap_or_else(|| panic!("{response:?}"))
 }
 
 async fn put(manager: SocketAddr, path: &str, bytes: &[u8]) -> u16 {
-    let response = http().put(format!("http://{manager}{path}")).body(bytes.to_vec()).send().await;
+    let response = http_client().put(format!("http://{manager}{path}")).body(bytes.to_vec()).send().await;
     response.expect("a response").status().as_u16()
 }
 
 async fn get(manager: SocketAddr, path: &str, range: Option<&str>) -> Response {
-    let mut request = http().get(format!("http://{manager}{path}"));
+    let mut request = http_client().get(format!("http://{manager}{path}"));
     if let Some(range) = range {
         request = request.header("Range", range);
     }
@@ -55,7 +55,7 @@ fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
         let mut server = Single::start_with(&options("")).await;
         let web = listener_address(&mut server.process, "http").await;
         let mut romeo = online(&server.access, "romeo").await;
-        let Slot { put: path, get: link } = request_slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
+        let Slot { put_path: path, get_path: link } = request_slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
         assert_eq!(get(web, &link, None).await.status(), 404);
         for altered in [link.clone(), format!("{link}?{}", "0".repeat(32)), path.replace(".png", ".html")] {
             assert_eq!(put(web, &altered, b"0123456789").await, 403, "{altered}");
@@ -87,8 +87,8 @@ fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
             [("a.html", "text/html"), ("a.svg", "image/svg+xml"), ("a.png", "image/png, text/html")]
         {
             let slot = request_slot(&mut romeo, name, 8, media_type).await;
-            assert_eq!(put(web, &slot.put, b"<script>").await, 201);
-            let file = get(web, &slot.get, None).await;
+            assert_eq!(put(web, &slot.put_path, b"<script>").await, 201);
+            let file = get(web, &slot.get_path, None).await;
             let header = |name: &str| file.headers()[name].to_str().unwrap();
             assert_eq!(
                 [header("content-type"), header("x-content-type-options")],
@@ -109,11 +109,11 @@ fn slots_and_files_expire() {
         let mut romeo = online(&server.access, "romeo").await;
         let (unused, used) =
             (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
-        assert_eq!(put(web, &used.put, b"1").await, 201);
+        assert_eq!(put(web, &used.put_path, b"1").await, 201);
         server.process.wait_for_log("deleted expired files").await;
         assert_eq!(count_files(&server.access.admin_data_directory.join("files")), 0);
-        assert_eq!(get(web, &used.get, None).await.status(), 404);
-        assert_eq!(put(web, &unused.put, b"1").await, 403);
+        assert_eq!(get(web, &used.get_path, None).await.status(), 404);
+        assert_eq!(put(web, &unused.put_path, b"1").await, 403);
     });
 }
 
@@ -121,7 +121,7 @@ fn slots_and_files_expire() {
 #[test]
 fn queued_uploads_do_not_block_others_on_the_same_connection() {
     run(async {
-        const SIZE: usize = 1 << 20;
+        const FILE_BYTES: usize = 1 << 20;
         let mut server = Single::start_with(&options("limits.memory = '160 MiB'")).await;
         let (https, mut romeo) =
             (listener_address(&mut server.process, "https").await, online(&server.access, "romeo").await);
@@ -133,7 +133,7 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
         let mut uploads = Vec::new();
         for _ in 0..24 {
             uploads.push(
-                client.put(url(&request_slot(&mut romeo, "f", SIZE, "a/b").await.put)).body(vec![7; SIZE]).send(),
+                client.put(url(&request_slot(&mut romeo, "f", FILE_BYTES, "a/b").await.put_path)).body(vec![7; FILE_BYTES]).send(),
             );
         }
         for response in futures_util::future::join_all(uploads).await {
@@ -145,30 +145,30 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
 #[test]
 fn memory_does_not_grow_with_the_size_of_a_file() {
     run(async {
-        const SIZE: usize = 100 << 20;
+        const FILE_BYTES: usize = 100 << 20;
         let mut server = Single::start_with(&options("")).await;
         let web = listener_address(&mut server.process, "http").await;
-        let slot = request_slot(&mut online(&server.access, "romeo").await, "large", SIZE, "a/b").await;
+        let slot = request_slot(&mut online(&server.access, "romeo").await, "large", FILE_BYTES, "a/b").await;
         let (before, mut peak) = (server.process.anonymous_bytes(), 0);
         let mut upload = RawConnection::connect(web).await;
-        upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {SIZE}\r\n\r\n", slot.put)).await;
-        for _ in 0..SIZE >> 20 {
+        upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {FILE_BYTES}\r\n\r\n", slot.put_path)).await;
+        for _ in 0..FILE_BYTES >> 20 {
             upload.0.write_all(&vec![7; 1 << 20]).await.unwrap();
             peak = peak.max(server.process.anonymous_bytes());
         }
         assert!(upload.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
-        let (mut download, mut received) = (get(web, &slot.get, None).await, 0);
+        let (mut download, mut received) = (get(web, &slot.get_path, None).await, 0);
         peak = peak.max(server.process.anonymous_bytes());
         while let Some(chunk) = download.chunk().await.unwrap() {
             received += chunk.len();
         }
-        assert_eq!(received, SIZE);
-        assert!(peak < before + SIZE as u64 / 2, "the file was buffered: {before} bytes before, {peak} at the peak");
+        assert_eq!(received, FILE_BYTES);
+        assert!(peak < before + FILE_BYTES as u64 / 2, "the file was buffered: {before} bytes before, {peak} at the peak");
     });
 }
 
 /// Starts SeaweedFS with the bucket `files`. Returns the process and its S3 address.
-async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
+async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
     let tool = std::process::Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tool")).arg("weed").output();
     let weed = String::from_utf8(tool.expect("tests/tool runs").stdout).expect("a path");
     let identities = r#"{"identities": [
@@ -200,7 +200,7 @@ async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
         &directory.join("log"),
         &ProcessOptions::default(),
     );
-    until("the bucket", async || http().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
+    until("the bucket", async || http_client().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
         .await;
     (process, s3)
 }
@@ -209,7 +209,7 @@ async fn s3_server(directory: &Path) -> (Process, SocketAddr) {
 fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     run(async {
         let directory = tempfile::tempdir().unwrap();
-        let (_weed, s3) = s3_server(directory.path()).await;
+        let (_weed, s3) = start_s3_server(directory.path()).await;
         let secret = directory.path().join("secret");
         std::fs::write(&secret, "secret\n").unwrap();
         let settings = format!(
@@ -222,17 +222,17 @@ fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
         let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
         let (large, small) =
             (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
-        assert_eq!([put(first, &large.put, &bytes).await, put(second, &small.put, b"1").await], [201, 201]);
-        assert_eq!(put(first, &small.put, b"2").await, 409);
-        assert!(get(second, &large.get, None).await.bytes().await.unwrap() == bytes);
-        let part = get(second, &large.get, Some("bytes=6000000-6000009")).await;
+        assert_eq!([put(first, &large.put_path, &bytes).await, put(second, &small.put_path, b"1").await], [201, 201]);
+        assert_eq!(put(first, &small.put_path, b"2").await, 409);
+        assert!(get(second, &large.get_path, None).await.bytes().await.unwrap() == bytes);
+        let part = get(second, &large.get_path, Some("bytes=6000000-6000009")).await;
         assert_eq!(part.bytes().await.unwrap(), bytes[6_000_000..6_000_010]);
 
         let objects = async || get(s3, "/files?list-type=2", None).await.text().await.unwrap().matches("<Key>").count();
         assert_eq!(objects().await, 2);
         cluster.access.ctl_with_retry(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
-        assert_eq!(get(second, &large.get, None).await.status(), 404);
+        assert_eq!(get(second, &large.get_path, None).await.status(), 404);
         until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
-        assert_eq!(get(first, &small.get, None).await.text().await.unwrap(), "1");
+        assert_eq!(get(first, &small.get_path, None).await.text().await.unwrap(), "1");
     });
 }

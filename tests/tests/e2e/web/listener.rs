@@ -5,7 +5,7 @@ use vesta_tests::deployment::{DOMAIN, Single};
 use vesta_tests::raw::RawConnection;
 use vesta_tests::run;
 
-use super::{http, listener_address, options};
+use super::{http_client, listener_address, options};
 
 #[test]
 fn host_meta_is_served_over_http_2_to_any_origin() {
@@ -41,7 +41,7 @@ fn bosh_allows_only_configured_origins() {
         let mut server = Single::start_with(&options("web.origins = ['https://app.example.net']")).await;
         let url = format!("http://{}/http-bind", listener_address(&mut server.process, "http").await);
         let preflight = async |origin| {
-            http().request(reqwest::Method::OPTIONS, &url).header("Origin", origin).send().await.unwrap()
+            http_client().request(reqwest::Method::OPTIONS, &url).header("Origin", origin).send().await.unwrap()
         };
         let allowed = preflight("https://app.example.net").await;
         assert_eq!(allowed.status(), 204);

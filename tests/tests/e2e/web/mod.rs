@@ -34,7 +34,7 @@ pub async fn listener_address(process: &mut Process, scheme: &str) -> SocketAddr
     rest.split(']').next().and_then(|address| address.parse().ok()).expect("an address")
 }
 
-fn http() -> reqwest::Client {
+fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().timeout(vesta_tests::WAIT_TIMEOUT).build().expect("a client")
 }
 
@@ -45,7 +45,7 @@ async fn online(access: &Access, name: &str) -> Player {
 }
 
 /// Connects a WebSocket, without opening an XMPP stream on it.
-async fn websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
+async fn connect_websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
     let mut stream = Stream::from_transport(TcpStream::connect(address).await.expect("the listener is open"), config);
     if is_secure {
         stream.secure(config, false).await.expect("the TLS handshake");
@@ -69,16 +69,16 @@ async fn next_element(stream: &mut Stream, name: &str) -> Element {
 }
 
 /// `<auth/>` with PLAIN for romeo.
-fn auth() -> String {
+fn plain_auth_xml() -> String {
     let message = format!("\0romeo\0{}", vesta_tests::deployment::PASSWORD);
     let message = vesta_xmpp::sasl::encode_base64(message.as_bytes());
     format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{message}</auth>")
 }
 
-fn chat(to: &str, text: &str) -> String {
+fn chat_xml(to: &str, text: &str) -> String {
     format!("<message xmlns='jabber:client' type='chat' to='{to}@{DOMAIN}/pc'><body>{text}</body></message>")
 }
 
-fn body(message: &Element) -> String {
+fn body_text(message: &Element) -> String {
     message.child(vesta_xmpp::ns::CLIENT, "body").map(Element::text).unwrap_or_default()
 }

@@ -13,9 +13,9 @@ use vesta_tests::player::stream_header;
 use vesta_tests::{run, within};
 use vesta_xmpp::Element;
 
-use super::{auth, body, chat, listener_address, next_element, online, options, websocket};
+use super::{plain_auth_xml, body_text, chat_xml, listener_address, next_element, online, options, connect_websocket};
 
-const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
+const OPEN_FRAME: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 
 async fn connect(
     address: SocketAddr,
@@ -47,14 +47,14 @@ fn bad_input_ends_only_its_own_connection() {
             connect(http, path, "xmpp", "https://app.example.net").await.unwrap();
         }
         for (message, condition, code) in [
-            (Message::binary(auth()), "bad-format", 1003),
+            (Message::binary(plain_auth_xml()), "bad-format", 1003),
             (Message::text(format!("<a>{}</a>", "x".repeat(1 << 20))), "policy-violation", 1009),
-            (Message::text(auth().repeat(2)), "not-well-formed", 1000),
+            (Message::text(plain_auth_xml().repeat(2)), "not-well-formed", 1000),
             (Message::text("<message>"), "not-well-formed", 1000),
             (Message::text("<a xmlns='b'><!-- c --></a>"), "restricted-xml", 1000),
         ] {
             let mut socket = connect(http, "/ws", "xmpp", own).await.unwrap();
-            socket.send(Message::text(OPEN)).await.unwrap();
+            socket.send(Message::text(OPEN_FRAME)).await.unwrap();
             socket.send(message).await.unwrap();
             let mut elements = Vec::new();
             let close = loop {
@@ -73,7 +73,7 @@ fn bad_input_ends_only_its_own_connection() {
 async fn resume(stream: &mut Stream, id: &str, handled: usize) {
     for (request, response) in [
         (stream_header(DOMAIN), "features"),
-        (auth(), "success"),
+        (plain_auth_xml(), "success"),
         (stream_header(DOMAIN), "features"),
         (format!("<resume xmlns='urn:xmpp:sm:3' previd='{id}' h='{handled}'/>"), "resumed"),
     ] {
@@ -94,29 +94,29 @@ fn session_resumes_at_another_manager_and_over_tcp() {
         let mut juliet = online(&cluster.access, "juliet").await;
         cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
         let config = cluster.access.client(&format!("romeo@{DOMAIN}/pc"), 1);
-        let mut romeo = websocket(first, &config, true).await;
+        let mut romeo = connect_websocket(first, &config, true).await;
         romeo.negotiate(&config).await.unwrap();
         romeo.send_raw(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await.unwrap();
         let id = next_element(&mut romeo, "enabled").await.attribute("id").unwrap().to_owned();
         let long = "é".repeat(100_000);
-        romeo.send_raw(chat("juliet", &long).as_bytes()).await.unwrap();
-        juliet.wait_for("romeo's message", |it| body(it) == long).await;
-        juliet.send(&chat("romeo", "0")).await;
-        assert_eq!(body(&next_element(&mut romeo, "message").await), "0");
+        romeo.send_raw(chat_xml("juliet", &long).as_bytes()).await.unwrap();
+        juliet.wait_for("romeo's message", |it| body_text(it) == long).await;
+        juliet.send(&chat_xml("romeo", "0")).await;
+        assert_eq!(body_text(&next_element(&mut romeo, "message").await), "0");
 
-        juliet.send(&chat("romeo", "1")).await;
+        juliet.send(&chat_xml("romeo", "1")).await;
         cluster.managers[0].process.kill().await;
-        juliet.send(&chat("romeo", "2")).await;
-        romeo = websocket(second, &config, false).await;
+        juliet.send(&chat_xml("romeo", "2")).await;
+        romeo = connect_websocket(second, &config, false).await;
         resume(&mut romeo, &id, 1).await;
         for text in ["1", "2"] {
-            assert_eq!(body(&next_element(&mut romeo, "message").await), text);
+            assert_eq!(body_text(&next_element(&mut romeo, "message").await), text);
         }
 
-        juliet.send(&chat("romeo", "3")).await;
+        juliet.send(&chat_xml("romeo", "3")).await;
         romeo = Stream::from_transport(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
         romeo.secure(&config, true).await.unwrap();
         resume(&mut romeo, &id, 3).await;
-        assert_eq!(body(&next_element(&mut romeo, "message").await), "3");
+        assert_eq!(body_text(&next_element(&mut romeo, "message").await), "3");
     });
 }
