@@ -21,7 +21,7 @@ pub enum StanzaType {
     Iq(IqType),
 }
 
-macro_rules! types {
+macro_rules! stanza_types {
     ($(#[$meta:meta])* $enum:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }) => {
         $(#[$meta])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,7 +44,7 @@ macro_rules! types {
     };
 }
 
-types! {
+stanza_types! {
     /// The `type` of a message (RFC 6121 §5.2.2). An unknown value counts as `normal`.
     MessageType {
         /// The default; written without attribute.
@@ -60,7 +60,7 @@ types! {
     }
 }
 
-types! {
+stanza_types! {
     /// The `type` of a presence (RFC 6121 §4.7.1). No attribute means available.
     PresenceType {
         /// No attribute: the sender is available. `""` is never written.
@@ -82,7 +82,7 @@ types! {
     }
 }
 
-types! {
+stanza_types! {
     /// The `type` of an IQ (RFC 6120 §8.2.3).
     IqType {
         /// A request for information.
@@ -426,13 +426,13 @@ impl Envelope {
     /// errors and results, which are never answered.
     pub fn error(&self, error: &StanzaError) -> Option<Self> {
         /// Content above this size is left out of the error.
-        const ECHO_BYTES_MAX: usize = 4096;
+        const ERROR_ECHO_BYTES_MAX: usize = 4096;
         if !self.kind.may_be_answered() {
             return None;
         }
         let mut content = Vec::new();
         let mut answer = Self::new(self.kind.to_error());
-        if self.content.len() + self.attributes.len() <= ECHO_BYTES_MAX {
+        if self.content.len() + self.attributes.len() <= ERROR_ECHO_BYTES_MAX {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
@@ -569,10 +569,10 @@ impl Envelope {
 
 /// An attribute value's size after escaping, where each escaped character takes up to 6 bytes. Short values are counted unescaped.
 fn escaped_size(value: Option<&str>) -> usize {
-    const SCANNED_BYTES_MIN: usize = 128;
+    const ESCAPE_SCAN_BYTES_MIN: usize = 128;
     let is_escaped = |byte: &u8| *byte < b' ' || b"&<>'\"".contains(byte);
     match value.unwrap_or_default() {
-        short if short.len() < SCANNED_BYTES_MIN => short.len(),
+        short if short.len() < ESCAPE_SCAN_BYTES_MIN => short.len(),
         long => long.len() + 5 * long.bytes().filter(is_escaped).count(),
     }
 }

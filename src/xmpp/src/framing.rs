@@ -219,7 +219,7 @@ pub fn write_attribute(name: &str, value: &str, out: &mut Vec<u8>) {
 mod tests {
     use super::*;
 
-    fn documents(mut stream: &[u8]) -> Vec<String> {
+    fn split_into_documents(mut stream: &[u8]) -> Vec<String> {
         let write = |part: Part<'_>| {
             let mut out = Vec::new();
             part.write_document(&mut out);
@@ -228,7 +228,7 @@ mod tests {
         std::iter::from_fn(|| next_part(&mut stream)).map(write).collect()
     }
 
-    fn read(message: &str) -> Result<String, StreamCondition> {
+    fn message_to_stream(message: &str) -> Result<String, StreamCondition> {
         let mut stream = Vec::new();
         read_message(message.as_bytes(), &mut stream).map_err(|error| error.condition)?;
         Ok(String::from_utf8(stream).unwrap())
@@ -239,7 +239,7 @@ mod tests {
         let stream = b"<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
             xmlns:stream='http://etherx.jabber.org/streams' from='a' xml:lang='en'><stream:features/> \
             <message id=\"> xmlns='\"><body><![CDATA[</message>]]></body></message><r xmlns='urn:xmpp:sm:3'/></stream:stream>";
-        let documents = documents(stream);
+        let documents = split_into_documents(stream);
         let open = Element::parse(documents[0].as_bytes()).unwrap();
         assert!(open.is(ns::FRAMING, "open"));
         assert_eq!(header_attributes(&open).collect::<Vec<_>>(), [("from", "a"), ("xml:lang", "en")]);
@@ -267,20 +267,20 @@ mod tests {
 
     #[test]
     fn open_and_close_become_the_stream_tags() {
-        let open = read("<?xml version='1.0'?>\n<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='a&apos;>'/>");
+        let open = message_to_stream("<?xml version='1.0'?>\n<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='a&apos;>'/>");
         assert!(open.unwrap().starts_with(
             "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='a&apos;"
         ));
-        assert_eq!(read("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'></close>").unwrap(), "</stream:stream>");
+        assert_eq!(message_to_stream("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'></close>").unwrap(), "</stream:stream>");
     }
 
     #[test]
     fn message_must_be_one_element() {
         for message in ["<a/><b/>", "<a>", "</a>", "text", "<a/>text", "<a b='/>", "<", "<>", "</stream:stream>"] {
-            assert_eq!(read(message), Err(StreamCondition::NotWellFormed), "{message}");
+            assert_eq!(message_to_stream(message), Err(StreamCondition::NotWellFormed), "{message}");
         }
         for message in ["<open to='a'/>", "<stream:stream to='a'>"] {
-            assert_eq!(read(message), Err(StreamCondition::InvalidNamespace), "{message}");
+            assert_eq!(message_to_stream(message), Err(StreamCondition::InvalidNamespace), "{message}");
         }
     }
 }

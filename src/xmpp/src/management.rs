@@ -236,23 +236,23 @@ pub type TooMany = HandledCountTooHigh;
 mod tests {
     use super::*;
 
-    fn read(xml: &str) -> Result<Option<Command>, StreamCondition> {
+    fn parse_command(xml: &str) -> Result<Option<Command>, StreamCondition> {
         Command::read(&Element::parse(xml.as_bytes()).expect("XML"))
     }
 
     #[test]
     fn client_stream_management_elements_are_parsed() {
         assert_eq!(
-            read("<enable xmlns='urn:xmpp:sm:3' resume='true' max='60'/>"),
+            parse_command("<enable xmlns='urn:xmpp:sm:3' resume='true' max='60'/>"),
             Ok(Some(Command::Enable { resume: true, max: Some(60) }))
         );
         assert_eq!(
-            read("<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>"),
+            parse_command("<resume xmlns='urn:xmpp:sm:3' h='7' previd='x'/>"),
             Ok(Some(Command::Resume { previous: "x".into(), handled: 7 }))
         );
-        assert_eq!(read("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Command::Request)));
-        assert_eq!(read("<a xmlns='urn:xmpp:sm:3' h='4294967295'/>"), Ok(Some(Command::Answer { handled: u32::MAX })));
-        assert_eq!(read("<r xmlns='urn:xmpp:sm:2'/>"), Ok(None));
+        assert_eq!(parse_command("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Command::Request)));
+        assert_eq!(parse_command("<a xmlns='urn:xmpp:sm:3' h='4294967295'/>"), Ok(Some(Command::Answer { handled: u32::MAX })));
+        assert_eq!(parse_command("<r xmlns='urn:xmpp:sm:2'/>"), Ok(None));
     }
 
     #[test]
@@ -263,9 +263,9 @@ mod tests {
             "<a xmlns='urn:xmpp:sm:3' h='4294967296'/>",
             "<resume xmlns='urn:xmpp:sm:3' h='1'/>",
         ] {
-            assert_eq!(read(xml), Err(StreamCondition::InvalidXml), "{xml}");
+            assert_eq!(parse_command(xml), Err(StreamCondition::InvalidXml), "{xml}");
         }
-        assert_eq!(read("<enabled xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::UnsupportedStanzaType));
+        assert_eq!(parse_command("<enabled xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::UnsupportedStanzaType));
     }
 
     #[test]

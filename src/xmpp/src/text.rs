@@ -6,7 +6,7 @@
 /// normalised to spaces (XML 1.0 §3.3.3). Characters that XML 1.0 cannot carry at all are written as U+FFFD.
 pub fn escape_into(out: &mut Vec<u8>, text: &str) {
     let bytes = text.as_bytes();
-    if is_plain(bytes) {
+    if needs_no_escaping(bytes) {
         return out.extend_from_slice(bytes);
     }
     let mut plain_from = 0;
@@ -39,7 +39,7 @@ pub fn escape_into(out: &mut Vec<u8>, text: &str) {
 
 /// Whether `bytes` needs no escaping by [`escape_into`]. This is the common case and a hot path, because every stanza's addresses pass
 /// through it. It has no early exit, so that the compiler can check sixteen bytes at a time.
-fn is_plain(bytes: &[u8]) -> bool {
+fn needs_no_escaping(bytes: &[u8]) -> bool {
     let is_special = |byte: u8| {
         (byte < 0x20)
             | (byte == b'&')
@@ -54,7 +54,7 @@ fn is_plain(bytes: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{escape_into, is_plain};
+    use super::{escape_into, needs_no_escaping};
 
     fn escaped(text: &str) -> String {
         let mut out = Vec::new();
@@ -71,8 +71,8 @@ mod tests {
     fn is_plain_detects_every_character_that_needs_escaping() {
         for character in (0..=0x7F).map(char::from).chain(['é', '\u{FFFD}', '\u{FFFE}']) {
             let text = format!("romeo@montague.example/{character}orchard");
-            assert!(!is_plain(text.as_bytes()) || escaped(&text) == text, "{character:?}");
-            assert_eq!(is_plain(text.as_bytes()), escaped(&text) == text && character != '\u{FFFD}', "{character:?}");
+            assert!(!needs_no_escaping(text.as_bytes()) || escaped(&text) == text, "{character:?}");
+            assert_eq!(needs_no_escaping(text.as_bytes()), escaped(&text) == text && character != '\u{FFFD}', "{character:?}");
         }
     }
 

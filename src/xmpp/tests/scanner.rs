@@ -112,7 +112,7 @@ fn element() -> impl Strategy<Value = String> {
 }
 
 /// Generates well-formed stanzas.
-fn well_formed() -> impl Strategy<Value = Vec<u8>> {
+fn well_formed_stanzas() -> impl Strategy<Value = Vec<u8>> {
     let start = proptest::sample::select(
         &["message to='a@b/c'", "presence", "iq id='1' type='set'", "iq type='result' id='&#65;'", "x xmlns='urn:x'"][..],
     );
@@ -124,7 +124,7 @@ fn well_formed() -> impl Strategy<Value = Vec<u8>> {
 }
 
 /// `bytes` with a few bytes deleted, duplicated or changed.
-fn damaged(bytes: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
+fn with_corruption(bytes: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let damage = (any::<prop::sample::Index>(), 0..3u8, any::<u8>());
     (bytes, proptest::collection::vec(damage, 0..4)).prop_map(|(mut bytes, damages)| {
         for (at, operation, byte) in damages {
@@ -142,7 +142,7 @@ fn damaged(bytes: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u
     })
 }
 
-fn in_stream(bytes: &[u8]) -> Vec<u8> {
+fn wrap_in_stream(bytes: &[u8]) -> Vec<u8> {
     [oracle::HEADER.as_bytes(), bytes].concat()
 }
 
@@ -151,28 +151,28 @@ proptest! {
 
     #[test]
     fn hostile_input_is_refused_or_matches_reference_parsers(bytes in hostile_input(), cuts: Vec<usize>) {
-        oracle::check(&in_stream(&bytes), &cuts);
+        oracle::check(&wrap_in_stream(&bytes), &cuts);
         let within = [b"<message>", bytes.as_slice(), b"</message>"].concat();
-        oracle::check(&in_stream(&within), &cuts);
+        oracle::check(&wrap_in_stream(&within), &cuts);
         oracle::check(&bytes, &cuts);
     }
 
     #[test]
-    fn well_formed_stanzas_match_reference_parsers(bytes in well_formed(), cuts: Vec<usize>) {
-        let bytes = in_stream(&bytes);
+    fn well_formed_stanzas_match_reference_parsers(bytes in well_formed_stanzas(), cuts: Vec<usize>) {
+        let bytes = wrap_in_stream(&bytes);
         let scan = oracle::scan(vesta_xmpp::scan::Limits::AUTHENTICATED, [bytes.as_slice()]);
         prop_assert_eq!(scan.error, None);
         oracle::check(&bytes, &cuts);
     }
 
     #[test]
-    fn corrupted_stanzas_are_refused_or_match_reference_parsers(bytes in damaged(well_formed()), cuts: Vec<usize>) {
-        oracle::check(&in_stream(&bytes), &cuts);
+    fn corrupted_stanzas_are_refused_or_match_reference_parsers(bytes in with_corruption(well_formed_stanzas()), cuts: Vec<usize>) {
+        oracle::check(&wrap_in_stream(&bytes), &cuts);
     }
 
     #[test]
     fn corrupted_headers_are_refused_or_match_reference_parsers(
-        bytes in damaged(Just(in_stream(b"<message/></stream:stream>"))), cuts: Vec<usize>
+        bytes in with_corruption(Just(wrap_in_stream(b"<message/></stream:stream>"))), cuts: Vec<usize>
     ) {
         oracle::check(&bytes, &cuts);
     }
@@ -194,6 +194,6 @@ proptest! {
         prop_assert_eq!(read.text(), expected);
         let mut escaped = Vec::new();
         escape_into(&mut escaped, &text);
-        oracle::check(&in_stream(&[b"<message>", escaped.as_slice(), b"</message>"].concat()), &[]);
+        oracle::check(&wrap_in_stream(&[b"<message>", escaped.as_slice(), b"</message>"].concat()), &[]);
     }
 }

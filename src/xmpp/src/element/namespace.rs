@@ -24,7 +24,7 @@ impl Namespace {
     }
 
     /// The address of the shared string, which identifies a namespace and all its clones.
-    pub(super) fn identity(&self) -> usize {
+    pub(super) fn allocation_id(&self) -> usize {
         self.as_ptr() as usize
     }
 

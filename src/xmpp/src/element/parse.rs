@@ -13,7 +13,7 @@ use super::{Attribute, DEPTH_MAX, Element, ElementError, Namespace, Node};
 use crate::ns;
 
 /// Namespaces of at least this length are interned, so that comparing them is cheap.
-const INTERNED_BYTES_MIN: usize = 128;
+const INTERNED_NAMESPACE_BYTES_MIN: usize = 128;
 
 /// Parses `bytes` as a single element. The parser is iterative, so deep input uses no extra stack.
 pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
@@ -61,7 +61,7 @@ struct Binding {
 #[derive(Default)]
 struct Scope {
     bindings: SmallVec<[Binding; 4]>,
-    interned: BTreeMap<String, Namespace>,
+    interned_namespaces: BTreeMap<String, Namespace>,
 }
 
 impl Scope {
@@ -102,9 +102,9 @@ impl Scope {
         if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
             return Err(malformed("a reserved prefix or namespace is declared"));
         }
-        let namespace = match text.len() < INTERNED_BYTES_MIN {
+        let namespace = match text.len() < INTERNED_NAMESPACE_BYTES_MIN {
             true => text.into(),
-            false => self.interned.entry(text.into()).or_insert_with(|| text.into()).clone(),
+            false => self.interned_namespaces.entry(text.into()).or_insert_with(|| text.into()).clone(),
         };
         self.bindings.push(Binding { prefix: prefix.into(), namespace, depth });
         Ok(())

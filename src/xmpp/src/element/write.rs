@@ -11,7 +11,7 @@ use crate::framing::write_attribute;
 use crate::{escape_into, ns};
 
 /// The writer switches to prefixes once repeated declarations exceed the rest of the output by this many bytes.
-const REPEATED_BYTES_MAX: usize = 1024;
+const REPEATED_NAMESPACE_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
     let start = out.len();
@@ -49,12 +49,12 @@ fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> Na
 /// The prefixes of one tree. Elements are numbered in document order.
 #[derive(Default)]
 struct Prefixes<'a> {
-    /// Each prefix's number, by the [identity](Namespace::identity) of its namespace.
-    numbers: BTreeMap<usize, usize>,
+    /// Each prefix's number, by the [identity](Namespace::allocation_id) of its namespace.
+    number_by_namespace: BTreeMap<usize, usize>,
     /// Each prefix's namespace, and the innermost element around all its uses.
     scopes: Vec<(&'a str, usize)>,
     /// The prefixes that each element declares.
-    declared: BTreeMap<usize, Vec<usize>>,
+    numbers_by_element: BTreeMap<usize, Vec<usize>>,
 }
 
 impl<'a> Prefixes<'a> {
@@ -62,7 +62,7 @@ impl<'a> Prefixes<'a> {
         let mut prefixes = Self::default();
         prefixes.visit(root, outer, &mut Vec::new(), &mut 0);
         for (number, (_, element)) in prefixes.scopes.iter().enumerate() {
-            prefixes.declared.entry(*element).or_default().push(number);
+            prefixes.numbers_by_element.entry(*element).or_default().push(number);
         }
         prefixes
     }
@@ -74,7 +74,7 @@ impl<'a> Prefixes<'a> {
         let attribute_namespaces =
             element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.is(ns::XML));
         for namespace in attribute_namespaces.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
-            let number = *self.numbers.entry(namespace.identity()).or_insert(self.scopes.len());
+            let number = *self.number_by_namespace.entry(namespace.allocation_id()).or_insert(self.scopes.len());
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
             }
@@ -89,7 +89,7 @@ impl<'a> Prefixes<'a> {
     }
 
     fn prefixed_name(&self, namespace: &Namespace, local: &str) -> String {
-        format!("n{}:{local}", self.numbers[&namespace.identity()])
+        format!("n{}:{local}", self.number_by_namespace[&namespace.allocation_id()])
     }
 }
 
@@ -142,7 +142,7 @@ impl Writer<'_> {
 
     fn write_attributes(&mut self, element: &Element) -> Option<()> {
         if let Some(prefixes) = self.prefixes {
-            for number in prefixes.declared.get(&self.position).into_iter().flatten() {
+            for number in prefixes.numbers_by_element.get(&self.position).into_iter().flatten() {
                 write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[*number].0, self.out);
             }
         }
@@ -168,6 +168,6 @@ impl Writer<'_> {
         if namespace.is_inherited() && self.prefixes.is_none() && (self.position > 0 || name != "xmlns") {
             self.repeated_bytes += self.out.len() - before;
         }
-        (2 * self.repeated_bytes <= REPEATED_BYTES_MAX + self.out.len() - self.start).then_some(())
+        (2 * self.repeated_bytes <= REPEATED_NAMESPACE_BYTES_MAX + self.out.len() - self.start).then_some(())
     }
 }

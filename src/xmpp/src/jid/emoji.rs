@@ -11,7 +11,7 @@
 //! ```
 
 /// Splits `text` into the text before its first emoji, the emoji, and the rest. Without an emoji, the first part is the whole text.
-pub(super) fn split_at_first(text: &str) -> (&str, &str, &str) {
+pub(super) fn split_at_first_emoji(text: &str) -> (&str, &str, &str) {
     for (at, _) in text.char_indices() {
         let (plain, rest) = text.split_at(at);
         if let Some(len) = emoji_len(rest) {
@@ -25,8 +25,8 @@ pub(super) fn split_at_first(text: &str) -> (&str, &str, &str) {
 /// The length in bytes of the emoji at the start of `text`.
 fn emoji_len(text: &str) -> Option<usize> {
     let mut len = element_len(text)?;
-    while let Some(next) = text[len..].strip_prefix(JOINER).and_then(element_len) {
-        len += JOINER.len_utf8() + next;
+    while let Some(next) = text[len..].strip_prefix(ZERO_WIDTH_JOINER).and_then(element_len) {
+        len += ZERO_WIDTH_JOINER.len_utf8() + next;
     }
     Some(len)
 }
@@ -73,6 +73,6 @@ fn is_modifier(character: char) -> bool {
     matches!(character, '\u{FE0E}' | EMOJI_STYLE | '\u{E0020}'..='\u{E007F}')
 }
 
-const JOINER: char = '\u{200D}';
+const ZERO_WIDTH_JOINER: char = '\u{200D}';
 const EMOJI_STYLE: char = '\u{FE0F}';
 const KEYCAP: char = '\u{20E3}';

@@ -103,7 +103,7 @@ fn apply_until_stable<'t>(
 
 /// Whether a PRECIS profile can process `text` quickly. A profile rescans the whole text for each contextual character.
 pub(crate) fn is_cheap_to_prepare(text: &str) -> bool {
-    text.chars().filter(|&character| is_contextual(character)).nth(CONTEXTUAL_MAX).is_none()
+    text.chars().filter(|&character| is_contextual(character)).nth(CONTEXTUAL_CHARS_MAX).is_none()
 }
 
 /// Whether a character is allowed only in certain contexts (RFC 5892 appendix A).
@@ -152,7 +152,7 @@ fn enforce_opaque_string_keeping_emoji(text: &str) -> Option<String> {
     let mut prepared = String::with_capacity(text.len());
     let mut rest = text;
     while !rest.is_empty() {
-        let (plain, emoji, after) = emoji::split_at_first(rest);
+        let (plain, emoji, after) = emoji::split_at_first_emoji(rest);
         if !plain.is_empty() {
             prepared.push_str(&OpaqueString::enforce(plain).ok()?);
         }
@@ -164,7 +164,7 @@ fn enforce_opaque_string_keeping_emoji(text: &str) -> Option<String> {
 
 /// Maximum number of [contextual](is_contextual) characters in a part. It is far more than any real name has, and low enough that no
 /// address is expensive to check.
-const CONTEXTUAL_MAX: usize = 64;
+const CONTEXTUAL_CHARS_MAX: usize = 64;
 
 /// The longest label, in bytes (RFC 1035 §2.3.4).
 const LABEL_BYTES_MAX: usize = 63;
@@ -174,13 +174,13 @@ const DOMAINPART_BIT: u8 = 2;
 const RESOURCEPART_BIT: u8 = 4;
 
 /// For each ASCII byte, the parts of a prepared JID in which it is allowed.
-static ALLOWED_PARTS_BY_BYTE: [u8; 128] = classes();
+static ALLOWED_PARTS_BY_BYTE: [u8; 128] = build_allowed_parts_table();
 
 fn is_in_class(byte: u8, class: u8) -> bool {
     ALLOWED_PARTS_BY_BYTE.get(usize::from(byte)).is_some_and(|classes| classes & class != 0)
 }
 
-const fn classes() -> [u8; 128] {
+const fn build_allowed_parts_table() -> [u8; 128] {
     let mut classes = [0; 128];
     let mut byte = b' ';
     while byte < 0x7F {

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 
 /// RFC 7622 §3.5, table 1: each valid JID with its prepared form.
-const VALID: &[(&str, &str)] = &[
+const VALID_JIDS: &[(&str, &str)] = &[
     ("juliet@example.com", "juliet@example.com"),
     ("juliet@example.com/foo", "juliet@example.com/foo"),
     ("juliet@example.com/foo bar", "juliet@example.com/foo bar"),
@@ -28,7 +28,7 @@ const VALID: &[(&str, &str)] = &[
 ];
 
 /// RFC 7622 §3.5, table 2.
-const INVALID: &[(&str, JidError)] = &[
+const INVALID_JIDS: &[(&str, JidError)] = &[
     ("\"juliet\"@example.com", JidError::Forbidden(Part::Local)),
     ("foo bar@example.com", JidError::Forbidden(Part::Local)),
     ("@example.com/", JidError::Empty(Part::Local)),
@@ -40,14 +40,14 @@ const INVALID: &[(&str, JidError)] = &[
 
 #[test]
 fn the_valid_examples_of_the_specification_are_accepted() {
-    for (text, prepared) in VALID {
+    for (text, prepared) in VALID_JIDS {
         assert_eq!(Jid::parse(text).map(|jid| jid.to_string()), Ok((*prepared).into()), "{text:?}");
     }
 }
 
 #[test]
 fn the_invalid_examples_of_the_specification_are_refused() {
-    for (text, error) in INVALID {
+    for (text, error) in INVALID_JIDS {
         assert_eq!(Jid::parse(text), Err(*error), "{text:?}");
     }
 }
@@ -197,7 +197,7 @@ fn localpart_that_maps_outside_the_precis_tables_is_rejected() {
 }
 
 /// Generates text that is biased toward characters that the profiles treat specially.
-fn text() -> impl Strategy<Value = String> {
+fn jid_like_text() -> impl Strategy<Value = String> {
     let special = prop::sample::select(
         "aZ0.-_@/ \"'&\u{AD}\u{B7}\u{DF}\u{130}\u{300}\u{338}\u{345}\u{3A3}\u{3C2}\u{5D0}\u{627}\u{660}\u{6F0}\u{94D}\
          \u{200C}\u{200D}\u{2163}\u{2126}\u{212B}\u{3002}\u{30FB}\u{FE0F}\u{FF21}\u{FF20}\u{1F468}\u{1F3FD}\u{2764}\u{E0061}"
@@ -212,7 +212,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
-    fn jid_preparation_is_idempotent(text in text()) {
+    fn jid_preparation_is_idempotent(text in jid_like_text()) {
         for prepare in [prepare_local, prepare_domain, prepare_resource] {
             if let Ok(prepared) = prepare(&text) {
                 prop_assert!((1..=PART_BYTES_MAX).contains(&prepared.len()));
@@ -223,7 +223,7 @@ proptest! {
     }
 
     #[test]
-    fn jid_round_trips_through_its_text_and_its_parts(text in text()) {
+    fn jid_round_trips_through_its_text_and_its_parts(text in jid_like_text()) {
         if let Ok(jid) = Jid::parse(&text) {
             prop_assert_eq!(Jid::parse(jid.as_str()), Ok(jid.clone()));
             prop_assert_eq!(Jid::from_parts(jid.local(), jid.domain(), jid.resource()), Ok(jid.clone()));

@@ -95,7 +95,7 @@ impl Command {
 mod tests {
     use super::*;
 
-    fn read(xml: &str) -> Result<Option<Notice>, StreamCondition> {
+    fn parse_notice(xml: &str) -> Result<Option<Notice>, StreamCondition> {
         Notice::read(&Element::parse(xml.as_bytes()).expect("XML"))
     }
 
@@ -105,34 +105,34 @@ mod tests {
             Ok(Some(Notice::Enabled { id: id.map(Into::into), max, location: location.map(Into::into) }))
         };
         assert_eq!(
-            read("<enabled xmlns='urn:xmpp:sm:3' id='x' resume='true' max='300' location='[::1]:5222'/>"),
+            parse_notice("<enabled xmlns='urn:xmpp:sm:3' id='x' resume='true' max='300' location='[::1]:5222'/>"),
             enabled(Some("x"), Some(300), Some("[::1]:5222"))
         );
-        assert_eq!(read("<enabled xmlns='urn:xmpp:sm:3' id='x'/>"), enabled(None, None, None));
+        assert_eq!(parse_notice("<enabled xmlns='urn:xmpp:sm:3' id='x'/>"), enabled(None, None, None));
         assert_eq!(
-            read("<resumed xmlns='urn:xmpp:sm:3' h='4294967295' previd='x'/>"),
+            parse_notice("<resumed xmlns='urn:xmpp:sm:3' h='4294967295' previd='x'/>"),
             Ok(Some(Notice::Resumed { handled: u32::MAX }))
         );
         assert_eq!(
-            read(
+            parse_notice(
                 "<failed xmlns='urn:xmpp:sm:3' h='7'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>"
             ),
             Ok(Some(Notice::Failed(Failed { condition: Some(Condition::ItemNotFound), handled: Some(7) })))
         );
         assert_eq!(
-            read("<failed xmlns='urn:xmpp:sm:3'/>"),
+            parse_notice("<failed xmlns='urn:xmpp:sm:3'/>"),
             Ok(Some(Notice::Failed(Failed { condition: None, handled: None })))
         );
-        assert_eq!(read("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Notice::Request)));
-        assert_eq!(read("<a xmlns='urn:xmpp:sm:3' h='0'/>"), Ok(Some(Notice::Answer { handled: 0 })));
-        assert_eq!(read("<a xmlns='urn:xmpp:sm:2' h='0'/>"), Ok(None));
+        assert_eq!(parse_notice("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Notice::Request)));
+        assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:3' h='0'/>"), Ok(Some(Notice::Answer { handled: 0 })));
+        assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:2' h='0'/>"), Ok(None));
     }
 
     #[test]
     fn malformed_stream_management_elements_are_rejected() {
-        assert_eq!(read("<a xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::InvalidXml));
-        assert_eq!(read("<resumed xmlns='urn:xmpp:sm:3' h='-1'/>"), Err(StreamCondition::InvalidXml));
-        assert_eq!(read("<enable xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::UnsupportedStanzaType));
+        assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::InvalidXml));
+        assert_eq!(parse_notice("<resumed xmlns='urn:xmpp:sm:3' h='-1'/>"), Err(StreamCondition::InvalidXml));
+        assert_eq!(parse_notice("<enable xmlns='urn:xmpp:sm:3'/>"), Err(StreamCondition::UnsupportedStanzaType));
     }
 
     #[test]

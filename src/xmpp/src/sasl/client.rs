@@ -101,7 +101,7 @@ enum State {
     /// PLAIN: the only message has been sent.
     Plain,
     /// SCRAM: waits for the server's salt and iteration count.
-    AwaitingServerFirst { hash: Hash, binding: Vec<u8>, bare: String, nonce: String, offered: String, password: Secret },
+    AwaitingServerFirst { hash: Hash, binding: Vec<u8>, client_first_bare: String, nonce: String, offered: String, password: Secret },
     /// SCRAM: waits for the server's signature.
     AwaitingServerFinal { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
     /// SCRAM: the server's signature arrived in a separate challenge and is valid.
@@ -125,8 +125,8 @@ impl Exchange {
             }
             Mechanism::Scram { hash, .. } => {
                 let header = choice.flag.header();
-                let bare = format!("n={},r={nonce}", escape_name(&credentials.username));
-                let response = format!("{header}{bare}").into_bytes();
+                let client_first_bare = format!("n={},r={nonce}", escape_name(&credentials.username));
+                let response = format!("{header}{client_first_bare}").into_bytes();
                 let data = match choice.flag {
                     BindingFlag::Bound(kind) => bindings.data(kind).unwrap_or_default(),
                     BindingFlag::NotOffered | BindingFlag::Unsupported => &[],
@@ -134,7 +134,7 @@ impl Exchange {
                 let binding = [header.as_bytes(), data].concat();
                 let password = credentials.password.clone();
                 let offered = choice.offered.clone();
-                let state = State::AwaitingServerFirst { hash, binding, bare, nonce, offered, password };
+                let state = State::AwaitingServerFirst { hash, binding, client_first_bare, nonce, offered, password };
                 (Self { state, salted: None }, response)
             }
         }
@@ -158,7 +158,7 @@ impl Exchange {
     /// The challenge is invalid (see [`ClientError`]). The caller must close the stream.
     pub fn challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
-            State::AwaitingServerFirst { hash, binding, bare, nonce, offered, password } => {
+            State::AwaitingServerFirst { hash, binding, client_first_bare, nonce, offered, password } => {
                 let first = ServerFirst::parse(challenge, &nonce)?;
                 if first.offer_hash.is_some_and(|it| it != encode_base64(&hash.of(offered.as_bytes()))) {
                     return Err(ClientError::Downgrade);
@@ -166,7 +166,7 @@ impl Exchange {
                 let cached = self.salted.take().filter(|cached| cached.is_for(hash, &first.salt, first.iterations));
                 let salted = cached.unwrap_or_else(|| Salted::derive(hash, &password, first.salt, first.iterations));
                 let without_proof = format!("c={},r={}", encode_base64(&binding), first.nonce);
-                let auth_message = format!("{bare},{},{without_proof}", first.message).into_bytes();
+                let auth_message = format!("{client_first_bare},{},{without_proof}", first.message).into_bytes();
                 let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
                 self.state =
                     State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
@@ -175,7 +175,7 @@ impl Exchange {
             }
             // Servers that don't use additional data with success send the signature as a last challenge.
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
-                verify(hash, &salted_password, &auth_message, challenge)?;
+                verify_server_final(hash, &salted_password, &auth_message, challenge)?;
                 self.state = State::Verified;
                 Ok(Vec::new())
             }
@@ -192,7 +192,7 @@ impl Exchange {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
-                verify(hash, &salted_password, &auth_message, data)
+                verify_server_final(hash, &salted_password, &auth_message, data)
             }
             State::Plain | State::Verified => Err(ClientError::Malformed("unexpected additional data in <success/>")),
             State::AwaitingServerFirst { .. } | State::Failed => Err(ClientError::NotAuthentic),
@@ -236,7 +236,7 @@ impl<'m> ServerFirst<'m> {
 }
 
 /// Checks `server-final-message`.
-fn verify(hash: Hash, salted_password: &Secret, auth_message: &[u8], message: &[u8]) -> Result<(), ClientError> {
+fn verify_server_final(hash: Hash, salted_password: &Secret, auth_message: &[u8], message: &[u8]) -> Result<(), ClientError> {
     let mut rest = std::str::from_utf8(message).map_err(|_| ClientError::NotAuthentic)?;
     let signature = take_attribute(&mut rest, 'v').and_then(|text| decode_base64(text).ok());
     match signature {

@@ -5,7 +5,7 @@ use super::{Answer, Hash, Question, SaslCondition};
 use crate::{BareJid, Element, Secret, ns};
 
 /// The longest software or device name that is kept, in characters.
-const NAME_MAX: usize = 100;
+const AGENT_NAME_CHARS_MAX: usize = 100;
 
 /// An installation of a client (XEP-0388 §2.3).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct UserAgent {
 impl UserAgent {
     /// Parses `<user-agent/>`. `None` if it has no id.
     pub fn parse(element: &Element) -> Option<Self> {
-        let shorten = |text: &str| text.chars().filter(|it| !it.is_control()).take(NAME_MAX).collect();
+        let shorten = |text: &str| text.chars().filter(|it| !it.is_control()).take(AGENT_NAME_CHARS_MAX).collect();
         let text = |name| shorten(&element.child(ns::SASL2, name).map(Element::text).unwrap_or_default());
         let id = element.attribute("id").filter(|id| !id.is_empty())?;
         Some(Self { id: id.to_owned(), software: text("software"), device: text("device") })

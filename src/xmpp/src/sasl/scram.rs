@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
 
-    struct Vector {
+    struct TestVector {
         hash: Hash,
         salt: &'static str,
         auth_message: &'static str,
@@ -180,8 +180,8 @@ mod tests {
     }
 
     /// User "user", password "pencil", 4096 iterations: RFC 5802 §5 and RFC 7677 §3.
-    const VECTORS: [Vector; 2] = [
-        Vector {
+    const TEST_VECTORS: [TestVector; 2] = [
+        TestVector {
             hash: Hash::Sha1,
             salt: "QSXCR+Q6sek8bf92",
             auth_message: "n=user,r=fyko+d2lbbFgONRv9qkxdawL,\
@@ -190,7 +190,7 @@ mod tests {
             proof: "v0X8v3Bz2T0CJGbJQyF0X+HI4Ts=",
             signature: "rmF9pqV8S7suAoZWja4dJRkFsKQ=",
         },
-        Vector {
+        TestVector {
             hash: Hash::Sha256,
             salt: "W22ZaJ0SNY7soEsUEjb6gQ==",
             auth_message: "n=user,r=rOprNGfwEbeRWgbNEkqO,\
@@ -201,14 +201,14 @@ mod tests {
         },
     ];
 
-    fn bytes(text: &str) -> Vec<u8> {
+    fn from_base64(text: &str) -> Vec<u8> {
         STANDARD.decode(text).expect("base64")
     }
 
     #[test]
     fn scram_matches_the_rfc_5802_and_7677_test_vectors() {
-        for vector in VECTORS {
-            let salted = salted_password(vector.hash, &Secret::from("pencil"), &bytes(vector.salt), 4096);
+        for vector in TEST_VECTORS {
+            let salted = salted_password(vector.hash, &Secret::from("pencil"), &from_base64(vector.salt), 4096);
             let keys = Keys::from_salted_password(vector.hash, &salted);
             let message = vector.auth_message.as_bytes();
             let proof = client_proof(vector.hash, &salted, message);

@@ -81,7 +81,7 @@ struct ClientFirst {
     /// `gs2-header` and the channel binding data, which `c=` must repeat.
     binding: Vec<u8>,
     /// The client's first message without its GS2 header (`client-first-message-bare`).
-    bare: String,
+    client_first_bare: String,
     /// The client's part of the nonce.
     nonce: String,
 }
@@ -165,20 +165,20 @@ impl Exchange {
     fn handle_client_first(&mut self, hash: Hash, plus: bool, message: &[u8]) -> Result<Step, SaslFailure> {
         let message = std::str::from_utf8(message).map_err(|_| malformed("the message is not UTF-8"))?;
         let mut fields = message.splitn(3, ',');
-        let (Some(flag), Some(authzid), Some(bare)) = (fields.next(), fields.next(), fields.next()) else {
+        let (Some(flag), Some(authzid), Some(client_first_bare)) = (fields.next(), fields.next(), fields.next()) else {
             return Err(malformed("the GS2 header is not complete"));
         };
         let authzid = match authzid {
             "" => None,
             field => Some(field.strip_prefix("a=").and_then(unescape_name).ok_or(malformed("a= is malformed"))?),
         };
-        let header = &message[..message.len() - bare.len()];
+        let header = &message[..message.len() - client_first_bare.len()];
         let binding = [header.as_bytes(), self.binding_data(flag, plus)?].concat();
 
-        if bare.starts_with("m=") {
+        if client_first_bare.starts_with("m=") {
             return Err(malformed("a mandatory extension is not supported"));
         }
-        let mut rest = bare;
+        let mut rest = client_first_bare;
         let name = take_attribute(&mut rest, 'n').and_then(unescape_name).ok_or(malformed("n= is malformed"))?;
         let nonce =
             take_attribute(&mut rest, 'r').filter(|nonce| is_nonce(nonce)).ok_or(malformed("r= is malformed"))?;
@@ -187,7 +187,7 @@ impl Exchange {
         }
         let account = self.resolve_account(&name, authzid.as_deref())?;
         let question = Question::Salt { account: account.clone(), hash };
-        self.state = State::AwaitingSalt(ClientFirst { account, binding, bare: bare.into(), nonce: nonce.into() });
+        self.state = State::AwaitingSalt(ClientFirst { account, binding, client_first_bare: client_first_bare.into(), nonce: nonce.into() });
         Ok(Step::Ask(question))
     }
 
@@ -213,7 +213,7 @@ impl Exchange {
             return Err(malformed("the proof has a wrong length"));
         }
         let auth_message =
-            format!("{},{},{without_proof}", sent_challenge.first.bare, sent_challenge.challenge).into_bytes();
+            format!("{},{},{without_proof}", sent_challenge.first.client_first_bare, sent_challenge.challenge).into_bytes();
         let account = sent_challenge.first.account;
         self.state = State::CheckingProof { account: account.clone() };
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))

@@ -54,7 +54,7 @@ fn context_offering(mechanism: Mechanism, bindings: ChannelBindings) -> Context 
 }
 
 /// The mechanism that a client with `client_bindings` chooses from this server's offer.
-fn choice(client_bindings: &ChannelBindings, server: &Context) -> Choice {
+fn choose_mechanism(client_bindings: &ChannelBindings, server: &Context) -> Choice {
     let mechanisms: Vec<String> = server.offered.iter().map(|it| it.name().to_owned()).collect();
     let types: Vec<String> = server.bindings.types().map(|it| it.name().to_owned()).collect();
     let binding_types = (!types.is_empty()).then_some(&types[..]);
@@ -68,7 +68,7 @@ fn choice(client_bindings: &ChannelBindings, server: &Context) -> Choice {
 }
 
 /// Runs both sides to the end.
-fn run(choice: &Choice, credentials: &Credentials, client_bindings: &ChannelBindings, context: Context) -> Outcome {
+fn run_exchange(choice: &Choice, credentials: &Credentials, client_bindings: &ChannelBindings, context: Context) -> Outcome {
     run_with_cached_password(None, choice, credentials, client_bindings, context)
 }
 
@@ -117,7 +117,7 @@ fn feed_server(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> St
     last
 }
 
-fn condition(step: &Step) -> Option<SaslCondition> {
+fn failure_condition(step: &Step) -> Option<SaslCondition> {
     match step {
         Step::Failure(failure) => Some(failure.condition),
         _ => None,
@@ -144,8 +144,8 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
     for &mechanism in Mechanism::ALL {
         for bindings in [both_bindings(), exporter.clone(), end_point.clone()] {
             let server = context_offering(mechanism, bindings.clone());
-            let choice = choice(&bindings, &server);
-            let (account, authentic) = run(&choice, &juliet("r0m30myr0m30"), &bindings, server).expect("success");
+            let choice = choose_mechanism(&bindings, &server);
+            let (account, authentic) = run_exchange(&choice, &juliet("r0m30myr0m30"), &bindings, server).expect("success");
             assert_eq!((account.as_str(), authentic), ("juliet@im.example.com", Ok(())), "{mechanism:?} {bindings:?}");
         }
     }
@@ -155,7 +155,7 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
 fn scram_exchange_matches_rfc_6120_section_9_1() {
     let unbound = ChannelBindings::default();
     let choice =
-        choice(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
+        choose_mechanism(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
     let nonce = "oMsTAAwAAAAMAAAANP0TAAAAAABPU0AA".to_owned();
     let (mut client, response) = client::Exchange::start(&choice, &juliet("r0m30myr0m30"), &unbound, nonce);
     assert_eq!(encode_base64(&response), "biwsbj1qdWxpZXQscj1vTXNUQUF3QUFBQU1BQUFBTlAwVEFBQUFBQUJQVTBBQQ==");
@@ -178,7 +178,7 @@ fn wrong_password_and_unknown_account_get_the_same_failure() {
         for credentials in [wrong, unknown] {
             let server = context_offering(mechanism, both_bindings());
             let failure =
-                run(&choice(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
+                run_exchange(&choose_mechanism(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
             assert_eq!(failure, SaslFailure::new(SaslCondition::NotAuthorized));
         }
     }
@@ -189,15 +189,15 @@ fn scram_proof_with_wrong_channel_binding_is_refused() {
     // A man in the middle relays between two TLS connections, so each side sees different keying material.
     let client_bindings = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both_bindings() };
     let server = context_offering(SHA256_PLUS, both_bindings());
-    let failure = run(&choice(&client_bindings, &server), &juliet("r0m30myr0m30"), &client_bindings, server);
+    let failure = run_exchange(&choose_mechanism(&client_bindings, &server), &juliet("r0m30myr0m30"), &client_bindings, server);
     assert_eq!(failure, Err(SaslCondition::NotAuthorized.into()));
 }
 
 #[test]
 fn server_refuses_downgrade_from_scram_plus() {
     // Threat T13: the list of mechanisms was tampered with in transit.
-    let seen = choice(&both_bindings(), &context_offering(SHA256, both_bindings()));
-    let failure = run(&seen, &juliet("r0m30myr0m30"), &both_bindings(), context(both_bindings()));
+    let seen = choose_mechanism(&both_bindings(), &context_offering(SHA256, both_bindings()));
+    let failure = run_exchange(&seen, &juliet("r0m30myr0m30"), &both_bindings(), context(both_bindings()));
     assert_eq!(failure.expect_err("refused").condition, SaslCondition::NotAuthorized);
 }
 
@@ -205,7 +205,7 @@ fn server_refuses_downgrade_from_scram_plus() {
 fn client_without_channel_binding_may_use_non_plus_scram() {
     let none = ChannelBindings::default();
     let server = context(both_bindings());
-    assert!(run(&choice(&none, &server), &juliet("r0m30myr0m30"), &none, server).is_ok());
+    assert!(run_exchange(&choose_mechanism(&none, &server), &juliet("r0m30myr0m30"), &none, server).is_ok());
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn client_detects_mechanism_or_channel_binding_downgrade() {
     // XEP-0474: fewer mechanisms, or fewer types of channel binding, than the server has offered.
     let end_point = ChannelBindings { tls_exporter: None, ..both_bindings() };
     for seen in [context_offering(SHA256_PLUS, both_bindings()), context(end_point)] {
-        let choice = choice(&both_bindings(), &seen);
+        let choice = choose_mechanism(&both_bindings(), &seen);
         let mut server = server::Exchange::new(choice.mechanism, context(both_bindings()));
         let (mut client, response) = client::Exchange::start(&choice, &juliet("x"), &both_bindings(), "abc".into());
         let Step::Ask(question) = server.respond(Some(&response)) else { panic!("expected a question") };
@@ -240,12 +240,12 @@ fn the_authorization_identity_must_be_the_account_itself() {
         let plain = format!("{authzid}\0juliet\0r0m30myr0m30");
         let step = feed_server(Mechanism::Plain, context(both_bindings()), &[plain.as_bytes()]);
         let expected = (!allowed).then_some(SaslCondition::InvalidAuthzid);
-        assert_eq!(condition(&step), expected, "PLAIN {authzid:?}");
+        assert_eq!(failure_condition(&step), expected, "PLAIN {authzid:?}");
 
         let authzid = if authzid.is_empty() { String::new() } else { format!("a={authzid}") };
         let scram = format!("n,{authzid},n=juliet,r=abc");
         let step = feed_server(SHA256, context(both_bindings()), &[scram.as_bytes()]);
-        assert_eq!(condition(&step), expected, "SCRAM {authzid:?}");
+        assert_eq!(failure_condition(&step), expected, "SCRAM {authzid:?}");
     }
 }
 
@@ -262,7 +262,7 @@ fn malformed_plain_messages_are_refused() {
         (b"\0jul iet\0r0m30myr0m30", SaslCondition::NotAuthorized),
     ] {
         assert_eq!(
-            condition(&feed_server(Mechanism::Plain, context(both_bindings()), &[message])),
+            failure_condition(&feed_server(Mechanism::Plain, context(both_bindings()), &[message])),
             Some(expected),
             "{message:?}"
         );
@@ -290,11 +290,11 @@ fn malformed_first_messages_of_scram_are_refused() {
         "F,n,,n=juliet,r=abc",
     ] {
         let step = feed_server(SHA256, context(both_bindings()), &[message.as_bytes()]);
-        assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
+        assert_eq!(failure_condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
     for message in ["n,,n=juliet,r=abc", "y,,n=juliet,r=abc", "p=tls-unique,,n=juliet,r=abc", "p=,,n=juliet,r=abc"] {
         let step = feed_server(SHA256_PLUS, context(both_bindings()), &[message.as_bytes()]);
-        assert_eq!(condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
+        assert_eq!(failure_condition(&step), Some(SaslCondition::MalformedRequest), "{message:?}");
     }
 }
 
@@ -314,7 +314,7 @@ fn malformed_final_messages_of_scram_are_refused() {
         (String::new(), SaslCondition::MalformedRequest),
     ] {
         let step = feed_server(SHA256, context(both_bindings()), &[b"n,,n=juliet,r=abc", message.as_bytes()]);
-        assert_eq!(condition(&step), Some(expected), "{message:?}");
+        assert_eq!(failure_condition(&step), Some(expected), "{message:?}");
     }
 }
 
@@ -334,10 +334,10 @@ fn auth_without_initial_response_gets_an_empty_challenge() {
 #[test]
 fn finished_exchange_rejects_further_input() {
     let mut server = server::Exchange::new(Mechanism::Plain, context(both_bindings()));
-    assert_eq!(condition(&server.respond(Some(b"nonsense"))), Some(SaslCondition::MalformedRequest));
-    assert_eq!(condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))), Some(SaslCondition::MalformedRequest));
+    assert_eq!(failure_condition(&server.respond(Some(b"nonsense"))), Some(SaslCondition::MalformedRequest));
+    assert_eq!(failure_condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))), Some(SaslCondition::MalformedRequest));
     let accepted = Answer::Accepted { server_signature: Vec::new() };
-    assert_eq!(condition(&server.answer(accepted)), Some(SaslCondition::TemporaryAuthFailure));
+    assert_eq!(failure_condition(&server.answer(accepted)), Some(SaslCondition::TemporaryAuthFailure));
 }
 
 #[test]
@@ -380,7 +380,7 @@ fn client_chooses_the_strongest_usable_mechanism() {
 fn cached_salted_password_is_reused_only_with_the_same_salt() {
     let unbound = ChannelBindings::default();
     let server = || context_offering(SHA256, unbound.clone());
-    let choice = choice(&unbound, &server());
+    let choice = choose_mechanism(&unbound, &server());
     // A cached salted password replaces the password, but is ignored if its salt differs.
     for (password, salt) in [("forgotten", SALT), ("r0m30myr0m30", &b"another salt"[..])] {
         let salted = Salted::derive(Hash::Sha256, &Secret::from("r0m30myr0m30"), salt.into(), ITERATIONS);
@@ -405,7 +405,7 @@ fn client_refuses_an_invalid_scram_challenge() {
     ] {
         let unbound = ChannelBindings::default();
         let (mut client, _) = client::Exchange::start(
-            &choice(&unbound, &context_offering(SHA256, both_bindings())),
+            &choose_mechanism(&unbound, &context_offering(SHA256, both_bindings())),
             &juliet("x"),
             &unbound,
             "abc".into(),
@@ -419,7 +419,7 @@ fn client_rejects_success_without_a_valid_server_signature() {
     let unbound = ChannelBindings::default();
     let start = || {
         client::Exchange::start(
-            &choice(&unbound, &context_offering(SHA256, both_bindings())),
+            &choose_mechanism(&unbound, &context_offering(SHA256, both_bindings())),
             &juliet("x"),
             &unbound,
             "abc".into(),
@@ -437,13 +437,13 @@ fn client_rejects_success_without_a_valid_server_signature() {
 
 proptest! {
     #[test]
-    fn random_input_never_panics_or_authenticates(messages in prop::collection::vec(message(), 1..4), at in 0..Mechanism::ALL.len()) {
+    fn random_input_never_panics_or_authenticates(messages in prop::collection::vec(arbitrary_message(), 1..4), at in 0..Mechanism::ALL.len()) {
         let mechanism = Mechanism::ALL[at];
         let messages: Vec<&[u8]> = messages.iter().map(Vec::as_slice).collect();
         let step = feed_server(mechanism, context(both_bindings()), &messages);
         let succeeded = matches!(step, Step::Success { .. });
         prop_assert!(!succeeded);
-        let choice = choice(&both_bindings(), &context_offering(mechanism, both_bindings()));
+        let choice = choose_mechanism(&both_bindings(), &context_offering(mechanism, both_bindings()));
         let (mut client, _) = client::Exchange::start(&choice, &juliet("x"), &both_bindings(), "abc".into());
         let refused = client.challenge(messages[0]).is_err() || mechanism != Mechanism::Plain;
         prop_assert!(refused);
@@ -454,7 +454,7 @@ proptest! {
 }
 
 /// Generates bytes that sometimes resemble a SASL message.
-fn message() -> impl Strategy<Value = Vec<u8>> {
+fn arbitrary_message() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
         "n,",
         "y,",

@@ -11,7 +11,7 @@ pub(super) fn is_space(byte: u8) -> bool {
 }
 
 /// How many bytes of white space `bytes` begins with.
-pub(super) fn leading_whitespace(bytes: &[u8]) -> usize {
+pub(super) fn leading_whitespace_len(bytes: &[u8]) -> usize {
     bytes.iter().position(|&byte| !is_space(byte)).unwrap_or(bytes.len())
 }
 
@@ -47,15 +47,15 @@ pub(super) fn read_name(bytes: &[u8], start: usize) -> Result<Option<usize>, Sca
 /// Checks a name without a colon (`NCName`) whose bytes have all passed [`is_name_byte`].
 pub(super) fn check_name(name: &[u8]) -> Result<(), ScanError> {
     const EMPTY_NAME: ScanError = ScanError::NotWellFormed("a name is empty");
-    const INVALID_START: ScanError = ScanError::NotWellFormed("a name starts with an invalid character");
+    const INVALID_NAME_START: ScanError = ScanError::NotWellFormed("a name starts with an invalid character");
     const INVALID_CHARACTER: ScanError = ScanError::NotWellFormed("a name contains an invalid character");
     let &first = name.first().ok_or(EMPTY_NAME)?;
     if name.is_ascii() {
-        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(INVALID_START) };
+        return if BYTE_CLASSES[usize::from(first)] & NAME_START != 0 { Ok(()) } else { Err(INVALID_NAME_START) };
     }
     let mut characters = as_text(name)?.chars();
     if !characters.next().is_some_and(is_name_start) {
-        return Err(INVALID_START);
+        return Err(INVALID_NAME_START);
     }
     if characters.all(is_name_character) { Ok(()) } else { Err(INVALID_CHARACTER) }
 }

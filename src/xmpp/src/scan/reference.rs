@@ -67,7 +67,7 @@ fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
 
 fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("a character reference without a number");
-    const ILLEGAL: ScanError = ScanError::NotWellFormed("a reference to a character that is not allowed in XML");
+    const ILLEGAL_CHARACTER: ScanError = ScanError::NotWellFormed("a reference to a character that is not allowed in XML");
     if digits.is_empty() {
         return Err(MALFORMED);
     }
@@ -77,5 +77,5 @@ fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
         // There may be any number of leading zeros. A saturated value is rejected like any other number that is too large.
         number = number.saturating_mul(radix).saturating_add(digit);
     }
-    char::from_u32(number).filter(|&character| is_xml_character(character)).ok_or(ILLEGAL)
+    char::from_u32(number).filter(|&character| is_xml_character(character)).ok_or(ILLEGAL_CHARACTER)
 }

@@ -3,8 +3,8 @@
 //! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is buffered with the position
 //! of its [`Walk`], so that no byte is scanned twice.
 
-use super::characters::leading_whitespace;
-use super::stanza::{Kind, Summary, declare_used_prefixes};
+use super::characters::leading_whitespace_len;
+use super::stanza::{Kind, StanzaSummary, declare_used_prefixes};
 use super::stream::{ContentNamespace, Stream, read_declaration};
 use super::tag::{Span, Tag};
 use super::token::EndSearch;
@@ -20,7 +20,7 @@ pub struct Scanner {
     limits: Limits,
     stage: Stage,
     stream: Stream,
-    buffered: Option<Box<BufferedItem>>,
+    buffered_item: Option<Box<BufferedItem>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ struct ItemState {
     limits: Limits,
     walk: Walk,
     element: Option<FirstLevelElement>,
-    end_tag: EndSearch,
+    end_tag_search: EndSearch,
 }
 
 /// A first-level element whose start tag has been read.
@@ -51,7 +51,7 @@ struct FirstLevelElement {
     tag: Tag,
     content_start: usize,
     /// `None` if the element is not a stanza.
-    summary: Option<Summary>,
+    summary: Option<StanzaSummary>,
 }
 
 /// The buffered bytes of an incomplete item.
@@ -74,7 +74,7 @@ enum ReadOutcome {
 impl Scanner {
     /// A scanner at the start of a stream, before its header.
     pub fn new(limits: Limits) -> Self {
-        Self { limits, stage: Stage::Start, stream: Stream::default(), buffered: None }
+        Self { limits, stage: Stage::Start, stream: Stream::default(), buffered_item: None }
     }
 
     /// Sets new limits, which apply from the next first-level element on.
@@ -84,7 +84,7 @@ impl Scanner {
 
     /// Whether the scanner is buffering an incomplete item.
     pub fn is_buffering(&self) -> bool {
-        self.buffered.is_some()
+        self.buffered_item.is_some()
     }
 
     /// Reads the next item and advances `input` past the consumed bytes. Call it repeatedly with the same slice until it returns
@@ -94,9 +94,9 @@ impl Scanner {
     /// The stream's bytes are invalid. The scanner must not be used afterwards.
     pub fn next(&mut self, input: &mut &[u8]) -> Result<Option<Item>, ScanError> {
         loop {
-            let read = match self.buffered.take() {
-                Some(buffered) => self.resume(buffered, input)?,
-                None => self.begin(input)?,
+            let read = match self.buffered_item.take() {
+                Some(buffered_item) => self.resume_item(buffered_item, input)?,
+                None => self.begin_item(input)?,
             };
             match read {
                 ReadOutcome::NeedMore => return Ok(None),
@@ -110,8 +110,8 @@ impl Scanner {
     }
 
     /// Begins the item at the front of `input`, or skips white space between items (RFC 6120 §4.6.1).
-    fn begin(&mut self, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
-        let space = leading_whitespace(input);
+    fn begin_item(&mut self, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
+        let space = leading_whitespace_len(input);
         if space > 0 {
             *input = &input[space..];
             if self.stage == Stage::Start {
@@ -127,21 +127,21 @@ impl Scanner {
             (Some(_), _) => return Err(ScanError::NotWellFormed("character data before the stream's header")),
         }
         let mut state =
-            ItemState { limits: self.limits, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
+            ItemState { limits: self.limits, walk: Walk::default(), element: None, end_tag_search: EndSearch::default() };
         let limit = state.bytes_max();
         let view = &input[..input.len().min(limit)];
         let read = self.read(&mut state, view);
         if matches!(read, Ok(ReadOutcome::NeedMore)) {
             check_size(view, limit)?;
-            self.buffered = Some(Box::new(BufferedItem { state, bytes: view.to_vec() }));
+            self.buffered_item = Some(Box::new(BufferedItem { state, bytes: view.to_vec() }));
             *input = &[];
         }
         read
     }
 
     /// Continues a buffered item with more input.
-    fn resume(&mut self, mut buffered: Box<BufferedItem>, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
-        let BufferedItem { state, bytes } = &mut *buffered;
+    fn resume_item(&mut self, mut buffered_item: Box<BufferedItem>, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
+        let BufferedItem { state, bytes } = &mut *buffered_item;
         let buffered_len = bytes.len();
         let limit = state.bytes_max();
         bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
@@ -150,7 +150,7 @@ impl Scanner {
             ReadOutcome::Item(item, length) => Ok(ReadOutcome::Item(item, length - buffered_len)),
             ReadOutcome::NeedMore => {
                 check_size(bytes, limit)?;
-                self.buffered = Some(buffered);
+                self.buffered_item = Some(buffered_item);
                 *input = &[];
                 Ok(ReadOutcome::NeedMore)
             }
@@ -190,7 +190,7 @@ impl Scanner {
     }
 
     fn read_close(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
-        let Some(length) = state.end_tag.find_end_tag_end(bytes)? else { return Ok(ReadOutcome::NeedMore) };
+        let Some(length) = state.end_tag_search.find_end_tag_end(bytes)? else { return Ok(ReadOutcome::NeedMore) };
         if !self.stream.is_closing_tag(&bytes[..length]) {
             return Err(ScanError::NotWellFormed("an end tag that is not the stream's"));
         }
@@ -239,7 +239,7 @@ impl ItemState {
                 if self.walk.scope().default_namespace(bytes, stream) != namespace {
                     return Err(ScanError::BadNamespacePrefix);
                 }
-                Some(Summary::new(kind, content))
+                Some(StanzaSummary::new(kind, content))
             }
         };
         self.element =
@@ -287,15 +287,15 @@ impl Envelope {
     pub fn read_standalone(bytes: &[u8]) -> Result<Self, ScanError> {
         const NOT_ONE_STANZA: ScanError = ScanError::BadFormat("expected exactly one stanza");
         const LIMITS: Limits = Limits::REPARSE;
-        let bytes = &bytes[leading_whitespace(bytes)..];
+        let bytes = &bytes[leading_whitespace_len(bytes)..];
         if bytes.first() != Some(&b'<') || bytes.len() > LIMITS.stanza_bytes {
             return Err(NOT_ONE_STANZA);
         }
         let stream = Stream::default();
         let mut state =
-            ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag: EndSearch::default() };
+            ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag_search: EndSearch::default() };
         let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
-        if leading_whitespace(&bytes[length..]) < bytes.len() - length {
+        if leading_whitespace_len(&bytes[length..]) < bytes.len() - length {
             return Err(NOT_ONE_STANZA);
         }
         match state.finish(bytes, length, &stream)? {

@@ -54,24 +54,24 @@ impl Kind {
 
 /// The facts collected about a stanza while its children are scanned.
 #[derive(Debug)]
-pub(super) struct Summary {
+pub(super) struct StanzaSummary {
     kind: Kind,
     content: ContentNamespace,
     flags: Flags,
     payload: Option<Name>,
-    children: usize,
+    child_count: usize,
 }
 
-impl Summary {
+impl StanzaSummary {
     pub(super) fn new(kind: Kind, content: ContentNamespace) -> Self {
-        Self { kind, content, flags: Flags::default(), payload: None, children: 0 }
+        Self { kind, content, flags: Flags::default(), payload: None, child_count: 0 }
     }
 
     /// Records a child of the stanza.
     pub(super) fn record_child(&mut self, namespace: &[u8], tag: &Tag, bytes: &[u8]) -> Result<(), ScanError> {
         let name = tag.name.local(bytes);
         let is_content_namespace = namespace == self.content.namespace().as_bytes();
-        self.children += 1;
+        self.child_count += 1;
         // A child in the stanza's own namespace, such as a message's body.
         if is_content_namespace && self.kind != Kind::Iq {
             self.flags.set(core_child_flags(name));
@@ -129,7 +129,7 @@ impl Summary {
             if id.is_none() {
                 return reject(Condition::BadRequest, "an IQ needs an id", to, id);
             }
-            if matches!(kind, IqType::Get | IqType::Set) && self.children != 1 {
+            if matches!(kind, IqType::Get | IqType::Set) && self.child_count != 1 {
                 return reject(Condition::BadRequest, "an IQ get or set must have exactly one child", to, id);
             }
         }

@@ -1,6 +1,6 @@
 //! Reads a stream's XML declaration and header, and keeps the state that its stanzas inherit (RFC 6120 §4.7, §4.8).
 
-use super::characters::{as_text, is_space, leading_whitespace};
+use super::characters::{as_text, is_space, leading_whitespace_len};
 use super::scope::Scope;
 use super::tag::{Role, Tag};
 use super::{ScanError, StreamHeader};
@@ -47,7 +47,7 @@ pub(super) struct Stream {
     /// The other prefixes, with their namespaces.
     other_prefixes: Box<[(Box<str>, Box<str>)]>,
     /// The name of the stream's element, unless it is `stream:stream`.
-    custom_name: Option<Box<str>>,
+    custom_tag_name: Option<Box<str>>,
 }
 
 impl Stream {
@@ -67,9 +67,9 @@ impl Stream {
 
     /// Whether the complete tag `tag` is the end tag of the stream element.
     pub(super) fn is_closing_tag(&self, tag: &[u8]) -> bool {
-        let name = self.custom_name.as_deref().unwrap_or("stream:stream");
+        let name = self.custom_tag_name.as_deref().unwrap_or("stream:stream");
         let after = tag.strip_prefix(b"</").and_then(|tag| tag.strip_prefix(name.as_bytes()));
-        after.is_some_and(|after| after[leading_whitespace(after)..] == *b">")
+        after.is_some_and(|after| after[leading_whitespace_len(after)..] == *b">")
     }
 
     /// Reads a stream's start tag. `namespace` is the element's namespace, and `scope` holds its declarations.
@@ -84,7 +84,7 @@ impl Stream {
             let lacks_prefix = is_named_stream && ContentNamespace::from_namespace(namespace).is_some();
             return Err(if lacks_prefix { ScanError::BadNamespacePrefix } else { ScanError::InvalidNamespace });
         }
-        if !is_named_stream || tag.empty {
+        if !is_named_stream || tag.is_self_closing {
             return Err(ScanError::BadFormat("the first element is not <stream:stream>"));
         }
         let no_parent = Stream::default();
@@ -118,13 +118,13 @@ impl Stream {
         let declared: usize =
             stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
         // The scanner tracks the header prefixes that a stanza uses in a 64-bit mask.
-        if stream.prefixes().len() > 64 || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_BYTES_MAX
+        if stream.prefixes().len() > 64 || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_HEADER_BYTES_MAX
         {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }
         stream.lang = header.lang.as_deref().map(Into::into);
         let name = as_text(tag.name.whole.slice(bytes))?;
-        stream.custom_name = (name != "stream:stream").then(|| name.into());
+        stream.custom_tag_name = (name != "stream:stream").then(|| name.into());
         Ok((stream, header))
     }
 }
@@ -164,13 +164,13 @@ fn check_declaration(inside: &[u8]) -> Result<(), ScanError> {
         }
         rest = after;
     }
-    if leading_whitespace(rest) == rest.len() { Ok(()) } else { Err(MALFORMED) }
+    if leading_whitespace_len(rest) == rest.len() { Ok(()) } else { Err(MALFORMED) }
 }
 
 /// Splits ` name = "value"` off the front.
 fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
-    let trim = |bytes: &'a [u8]| &bytes[leading_whitespace(bytes)..];
-    if leading_whitespace(bytes) == 0 {
+    let trim = |bytes: &'a [u8]| &bytes[leading_whitespace_len(bytes)..];
+    if leading_whitespace_len(bytes) == 0 {
         return None;
     }
     let after = trim(trim(bytes).strip_prefix(name)?).strip_prefix(b"=")?;
@@ -183,6 +183,6 @@ fn pseudo_attribute<'a>(bytes: &'a [u8], name: &[u8]) -> Option<(&'a [u8], &'a [
 }
 
 /// The size limit for the header's language and prefix declarations, because they are copied into stanzas.
-const INHERITED_BYTES_MAX: usize = 512;
+const INHERITED_HEADER_BYTES_MAX: usize = 512;
 const DECLARATION_START: &[u8] = b"<?xml";
 const DECLARATION_BYTES_MAX: usize = 256;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use smallvec::SmallVec;
 
-use super::characters::{as_text, check_characters, is_plain_value_byte, leading_whitespace, read_name};
+use super::characters::{as_text, check_characters, is_plain_value_byte, leading_whitespace_len, read_name};
 use super::{Limits, ScanError, reference};
 
 /// A range of an item's bytes. Items are shorter than 4 GiB: see [`super::scanner`].
@@ -94,7 +94,7 @@ pub(super) struct Tag {
     /// Whether any attribute other than a declaration has a prefix.
     pub(super) has_prefixed_attribute: bool,
     /// Whether this is an empty-element tag, `<name/>`.
-    pub(super) empty: bool,
+    pub(super) is_self_closing: bool,
 }
 
 impl Tag {
@@ -106,12 +106,12 @@ impl Tag {
         self.name = name;
         let mut at = name.whole.end as usize;
         loop {
-            let space = leading_whitespace(&bytes[at..]);
+            let space = leading_whitespace_len(&bytes[at..]);
             at += space;
             match bytes[at..] {
                 [] | [b'/'] => return Ok(None),
-                [b'>', ..] => break self.empty = false,
-                [b'/', b'>', ..] => break self.empty = true,
+                [b'>', ..] => break self.is_self_closing = false,
+                [b'/', b'>', ..] => break self.is_self_closing = true,
                 [b'/', ..] => return Err(ScanError::NotWellFormed("/ within a tag")),
                 _ if space == 0 => return Err(ScanError::NotWellFormed("no space before an attribute")),
                 _ if self.attributes.len() == limits.attributes => return Err(ScanError::Limit("attributes")),
@@ -126,7 +126,7 @@ impl Tag {
             self.attributes.push(attribute);
         }
         self.check_unique_names(bytes)?;
-        Ok(Some(at + 1 + usize::from(self.empty)))
+        Ok(Some(at + 1 + usize::from(self.is_self_closing)))
     }
 
     /// Rejects duplicate attribute names. The check is quadratic, bounded by [`Limits::attributes`]. [`super::scope`] detects the same
@@ -162,13 +162,13 @@ fn read_qname(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<QNam
 fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<Attribute>, ScanError> {
     let Some(name) = read_qname(bytes, start, limits)? else { return Ok(None) };
     let mut at = name.whole.end as usize;
-    at += leading_whitespace(&bytes[at..]);
+    at += leading_whitespace_len(&bytes[at..]);
     match bytes.get(at) {
         None => return Ok(None),
         Some(b'=') => at += 1,
         Some(_) => return Err(ScanError::NotWellFormed("an attribute without a value")),
     }
-    at += leading_whitespace(&bytes[at..]);
+    at += leading_whitespace_len(&bytes[at..]);
     let quote = match bytes.get(at) {
         None => return Ok(None),
         Some(&quote @ (b'\'' | b'"')) => quote,

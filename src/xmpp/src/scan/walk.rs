@@ -5,7 +5,7 @@
 
 use smallvec::SmallVec;
 
-use super::characters::{check_characters, check_text, leading_whitespace};
+use super::characters::{check_characters, check_text, leading_whitespace_len};
 use super::scope::{NamespaceRef, Scope};
 use super::stream::Stream;
 use super::tag::{Span, Tag};
@@ -68,8 +68,8 @@ impl Walk {
     /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend past its end. It must
     /// include all bytes passed in earlier calls.
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
-        if self.tag.empty {
-            self.tag.empty = false;
+        if self.tag.is_self_closing {
+            self.tag.is_self_closing = false;
             self.token_start = self.offset;
             if let Some(step) = self.close_element() {
                 return Ok(step);
@@ -110,8 +110,8 @@ impl Walk {
 
     /// Takes ownership of the last start tag.
     pub(super) fn take_tag(&mut self) -> Tag {
-        let empty = self.tag.empty;
-        std::mem::replace(&mut self.tag, Tag { empty, ..Tag::default() })
+        let is_self_closing = self.tag.is_self_closing;
+        std::mem::replace(&mut self.tag, Tag { is_self_closing, ..Tag::default() })
     }
 
     /// The namespace of the element that the last start tag began.
@@ -169,8 +169,8 @@ impl Walk {
         Ok(match self.open_elements.len() {
             1 => Token::Reached(Step::Root),
             2 => Token::Reached(Step::Child),
-            _ if self.tag.empty => {
-                self.tag.empty = false;
+            _ if self.tag.is_self_closing => {
+                self.tag.is_self_closing = false;
                 self.close_element().into()
             }
             _ => Token::Consumed,
@@ -178,12 +178,12 @@ impl Walk {
     }
 
     fn read_end_tag(&mut self, bytes: &[u8]) -> Result<Token, ScanError> {
-        const UNMATCHED: ScanError = ScanError::NotWellFormed("an end tag that does not match its start tag");
+        const UNMATCHED_END_TAG: ScanError = ScanError::NotWellFormed("an end tag that does not match its start tag");
         let Some(length) = self.search.find_end_tag_end(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
-        let name = self.open_elements.last().ok_or(UNMATCHED)?.name.slice(bytes);
-        let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED)?;
-        if after_name[leading_whitespace(after_name)..] != *b">" {
-            return Err(UNMATCHED);
+        let name = self.open_elements.last().ok_or(UNMATCHED_END_TAG)?.name.slice(bytes);
+        let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED_END_TAG)?;
+        if after_name[leading_whitespace_len(after_name)..] != *b">" {
+            return Err(UNMATCHED_END_TAG);
         }
         self.consume(length);
         Ok(self.close_element().into())

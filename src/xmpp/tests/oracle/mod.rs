@@ -64,16 +64,16 @@ fn assert_items(items: &[Item], stream: &Element, parser: &str) {
         match item {
             Item::Open(_) | Item::Close => {}
             Item::Element(element) => {
-                assert_eq!(canonical(element), trees.next().map(canonical).expect(parser), "{parser}")
+                assert_eq!(canonical_form(element), trees.next().map(canonical_form).expect(parser), "{parser}")
             }
             Item::Rejected(_) => drop(trees.next().expect(parser)),
             Item::Stanza(envelope) => {
-                let tree = stanza_tree(trees.next().expect(parser));
+                let tree = canonical_stanza(trees.next().expect(parser));
                 let element = envelope.to_element().unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
                 // On a server-to-server stream the children are in the server namespace, but a standalone stanza's are in the client
                 // namespace.
                 if tree.starts_with("{jabber:client}") {
-                    assert_eq!(stanza_tree(&element), tree, "{parser}");
+                    assert_eq!(canonical_stanza(&element), tree, "{parser}");
                 }
             }
         }
@@ -91,7 +91,7 @@ fn check_standalone(envelope: &Envelope) {
     let by_quick_xml = Element::parse(&standalone).expect("quick-xml parses the accepted stanza");
     if rxml_can_parse(&standalone) {
         let by_rxml = parse_with_rxml(&standalone).expect("rxml parses the accepted stanza");
-        assert_eq!(canonical(&by_rxml), canonical(&by_quick_xml));
+        assert_eq!(canonical_form(&by_rxml), canonical_form(&by_quick_xml));
     }
     let mut rewritten = Vec::new();
     by_quick_xml.write(&mut rewritten, "");
@@ -144,18 +144,18 @@ fn split_into_chunks<'a>(bytes: &'a [u8], cuts: &[usize]) -> Vec<&'a [u8]> {
 }
 
 /// A canonical text form of an element, for comparisons that ignore attribute order.
-fn canonical(element: &Element) -> String {
-    canonical_with(element, |_, _| true)
+fn canonical_form(element: &Element) -> String {
+    canonical_form_with(element, |_, _| true)
 }
 
 /// The canonical form of a stanza, without the attributes that the scan normalizes or inherits.
-fn stanza_tree(stanza: &Element) -> String {
-    canonical_with(stanza, |namespace, name| {
+fn canonical_stanza(stanza: &Element) -> String {
+    canonical_form_with(stanza, |namespace, name| {
         !matches!((namespace, name), ("", "to" | "from" | "type") | (ns::XML, "lang"))
     })
 }
 
-fn canonical_with(element: &Element, include_attribute: impl Fn(&str, &str) -> bool) -> String {
+fn canonical_form_with(element: &Element, include_attribute: impl Fn(&str, &str) -> bool) -> String {
     let mut attributes: Vec<_> =
         element.attributes().filter(|&(namespace, name, _)| include_attribute(namespace, name)).collect();
     attributes.sort_unstable();
@@ -163,7 +163,7 @@ fn canonical_with(element: &Element, include_attribute: impl Fn(&str, &str) -> b
         .nodes()
         .iter()
         .map(|node| match node {
-            Node::Element(child) => canonical(child),
+            Node::Element(child) => canonical_form(child),
             Node::Text(text) => format!("{text:?}"),
         })
         .collect();

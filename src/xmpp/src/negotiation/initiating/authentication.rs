@@ -1,6 +1,6 @@
 //! The client's authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388) with Bind 2, FAST and upgrade tasks.
 
-use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send};
+use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send_action};
 use crate::management::{Command, Failed, Notice};
 use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, choose};
@@ -107,7 +107,7 @@ impl Initiating {
         let mut login = Box::new(Login { kind, is_sasl2: sasl2.is_some(), token_request: None, upgrade: None });
         let Some(sasl2) = sasl2 else {
             let auth = Element::new(ns::SASL, "auth").with("mechanism", mechanism).with_text(encode_base64(&response));
-            return Ok((State::Exchange(login), vec![send(auth)]));
+            return Ok((State::Exchange(login), vec![send_action(auth)]));
         };
         let offered =
             mechanism_names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
@@ -121,7 +121,7 @@ impl Initiating {
             sasl2.children().filter(|it| it.is(ns::SASL_UPGRADE, "upgrade") && upgrade_hash(&it.text()).is_some());
         let upgrades = upgrades.filter(|_| matches!(login.kind, Kind::Password(_))).cloned();
         let element = self.sasl2_request(mechanism, &response).with_children(request).with_children(upgrades);
-        Ok((State::Exchange(login), vec![send(element)]))
+        Ok((State::Exchange(login), vec![send_action(element)]))
     }
 
     /// Chooses a mechanism. Returns its state, its name and its initial response.
@@ -192,7 +192,7 @@ impl Initiating {
                     _ => return Err(ClientError::Malformed("a challenge out of order").into()),
                 };
                 if is_sasl2 {
-                    send(sasl2_element("response", &response))
+                    send_action(sasl2_element("response", &response))
                 } else {
                     Action::Send(sasl_element("response", &response))
                 }
@@ -233,7 +233,7 @@ impl Initiating {
         let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
         let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
         login.upgrade = Some(hash);
-        Ok(send(Element::new(ns::SASL2, "next").with("task", upgrade_name(hash))))
+        Ok(send_action(Element::new(ns::SASL2, "next").with("task", upgrade_name(hash))))
     }
 
     fn answer_upgrade_task(&self, login: &Login, element: &Element) -> Result<Action, Failure> {
@@ -246,7 +246,7 @@ impl Initiating {
         }
         let salted = scram::salted_password(hash, &self.password()?, &decode_sasl_data(salt)?, iterations);
         let hash = Element::new(ns::SCRAM_UPGRADE, "hash").with_text(encode_base64(salted.expose()));
-        Ok(send(Element::new(ns::SASL2, "task-data").with_child(hash)))
+        Ok(send_action(Element::new(ns::SASL2, "task-data").with_child(hash)))
     }
 
     /// Handles `<failure/>`. If the server refused a FAST token, drops the token and tries the other credentials.

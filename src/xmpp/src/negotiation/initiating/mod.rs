@@ -270,7 +270,7 @@ impl Initiating {
                 if let Some((login, element)) = self.authenticate_with_token() {
                     self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
                     self.pipelined_login = Some(login);
-                    actions.push(send(element));
+                    actions.push(send_action(element));
                 }
                 Ok((state, actions))
             }
@@ -352,7 +352,7 @@ impl Initiating {
             return self.authenticate(features, random);
         }
         if features.child(ns::TLS, "starttls").is_some() {
-            return Ok((State::Proceed, vec![send(Element::new(ns::TLS, "starttls"))]));
+            return Ok((State::Proceed, vec![send_action(Element::new(ns::TLS, "starttls"))]));
         }
         if self.config.require_tls {
             return Err(Failure::TlsNotOffered);
@@ -365,7 +365,7 @@ impl Initiating {
         match self.resumption.take() {
             Some(Resumption { previous, handled }) if offered => {
                 let resume = Command::Resume { previous, handled }.to_element();
-                Ok((State::Resuming { features }, vec![send(resume)]))
+                Ok((State::Resuming { features }, vec![send_action(resume)]))
             }
             Some(_) => {
                 let (state, mut actions) = self.bind(features, random)?;
@@ -420,6 +420,6 @@ fn on_bind_response(answer: &Envelope, features: Element) -> Step {
     }
 }
 
-fn send(element: Element) -> Action {
+fn send_action(element: Element) -> Action {
     Action::Send(element.to_bytes(ns::CLIENT))
 }

@@ -155,7 +155,7 @@ impl Receiving {
                 return self.apply_exchange_step(login, step, None);
             }
             (Kind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
-            (_, None) => return self.challenge(login, &[]),
+            (_, None) => return self.send_challenge(login, &[]),
             (Kind::BearerRefused(condition), _) => Err(*condition),
             (Kind::Bearer, Some(message)) => match bearer::Request::parse(message) {
                 Ok(request) if request.token.expose().is_empty() => {
@@ -167,7 +167,7 @@ impl Receiving {
             (&mut Kind::Token(mechanism), Some(message)) => self.token_attempt(&login, mechanism, message),
         };
         match attempt {
-            Ok(attempt) => self.verify(login, attempt),
+            Ok(attempt) => self.request_verification(login, attempt),
             Err(condition) => self.fail_authentication(login.requests.is_some(), condition.into()),
         }
     }
@@ -195,7 +195,7 @@ impl Receiving {
         Ok(Attempt::new(account.map_err(|_| SaslCondition::NotAuthorized)?, Credential::Token(proof)))
     }
 
-    fn verify(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
+    fn request_verification(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
         let is_last_step = !matches!(attempt.credential, Credential::Question(Question::Salt { .. }));
         if let Some(requests) = login.requests.as_ref().filter(|_| is_last_step) {
             (attempt.agent, attempt.token_request) = (requests.agent.clone(), requests.token_request);
@@ -236,9 +236,9 @@ impl Receiving {
     /// Acts on the next step of a PLAIN or SCRAM exchange.
     fn apply_exchange_step(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
         match step {
-            Step::Challenge(challenge) => self.challenge(login, &challenge),
+            Step::Challenge(challenge) => self.send_challenge(login, &challenge),
             Step::Ask(question) => {
-                self.verify(login, Attempt::new(question.account().clone(), Credential::Question(question)))
+                self.request_verification(login, Attempt::new(question.account().clone(), Credential::Question(question)))
             }
             Step::Success { account, data } => {
                 self.complete_authentication(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
@@ -247,7 +247,7 @@ impl Receiving {
         }
     }
 
-    fn challenge(&mut self, login: Box<Login>, data: &[u8]) -> Vec<Output> {
+    fn send_challenge(&mut self, login: Box<Login>, data: &[u8]) -> Vec<Output> {
         let challenge = match login.requests {
             Some(_) => sasl2_element("challenge", data).to_bytes(ns::CLIENT),
             None => sasl_element("challenge", data),
@@ -259,7 +259,7 @@ impl Receiving {
     fn refuse_bearer(&mut self, mut login: Box<Login>, condition: SaslCondition) -> Vec<Output> {
         login.kind = Kind::BearerRefused(condition);
         let error = self.policy().bearer.clone().unwrap_or_default();
-        self.challenge(login, error.as_bytes())
+        self.send_challenge(login, error.as_bytes())
     }
 
     fn complete_authentication(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
@@ -281,8 +281,8 @@ impl Receiving {
         } else {
             failure.write(&mut out);
         }
-        (self.failures, self.device) = (self.failures + 1, None);
-        if self.failures >= self.offer.attempts_max {
+        (self.auth_failures, self.device) = (self.auth_failures + 1, None);
+        if self.auth_failures >= self.offer.attempts_max {
             let error = StreamError::new(StreamCondition::PolicyViolation).with_text("too many failed authentications");
             return vec![send(out), Action::Fail(error).into()];
         }

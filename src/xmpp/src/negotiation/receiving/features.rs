@@ -30,13 +30,13 @@ impl Receiving {
         }
         let methods = self.methods();
         if !methods.is_empty() {
-            Element::new(ns::SASL, "mechanisms").with_children(mechanisms(ns::SASL, &methods)).write(out, ns::CLIENT);
+            Element::new(ns::SASL, "mechanisms").with_children(mechanism_elements(ns::SASL, &methods)).write(out, ns::CLIENT);
         }
         if self.offers_sasl2() {
             self.sasl2_feature(&methods).write(out, ns::CLIENT);
         }
         if let Some(bindings) = self.tls.as_ref().filter(|bindings| !bindings.is_empty()) {
-            binding_list(bindings).write(out, ns::CLIENT);
+            channel_binding_feature(bindings).write(out, ns::CLIENT);
         }
         if self.offers_registration() {
             Element::new(ns::REGISTER_FEATURE, "register").write(out, ns::CLIENT);
@@ -44,7 +44,7 @@ impl Receiving {
                 Element::new(ns::REGISTER_TOKEN_FEATURE, "register").write(out, ns::CLIENT);
             }
         }
-        limits(self.offer.stanza_bytes.0, None).write(out, ns::CLIENT);
+        limits_feature(self.offer.stanza_bytes.0, None).write(out, ns::CLIENT);
         out.extend_from_slice(b"</stream:features>");
     }
 
@@ -58,10 +58,10 @@ impl Receiving {
             Element::new(ns::BIND2, "bind").with_child(Element::new(ns::BIND2, "inline").with_children(features));
         let tokens: Vec<_> = self.token_mechanisms().into_iter().map(Method::Token).collect();
         let fast =
-            (!tokens.is_empty()).then(|| Element::new(ns::FAST, "fast").with_children(mechanisms(ns::FAST, &tokens)));
+            (!tokens.is_empty()).then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
         let upgrades = UPGRADE_HASHES.into_iter().filter(|_| policy.scram);
         Element::new(ns::SASL2, "authentication")
-            .with_children(mechanisms(ns::SASL2, methods))
+            .with_children(mechanism_elements(ns::SASL2, methods))
             .with_children(upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_name(hash))))
             .with_child(
                 Element::new(ns::SASL2, "inline")
@@ -80,7 +80,7 @@ impl Receiving {
                 .with_child(Element::new(ns::SESSION, "optional"))
                 .write(out, ns::CLIENT);
         }
-        limits(self.offer.stanza_bytes.1, self.offer.idle_seconds).write(out, ns::CLIENT);
+        limits_feature(self.offer.stanza_bytes.1, self.offer.idle_seconds).write(out, ns::CLIENT);
         if !is_managed {
             management::feature().write(out, ns::CLIENT);
         }
@@ -91,17 +91,17 @@ impl Receiving {
     }
 }
 
-fn mechanisms(namespace: &str, methods: &[Method]) -> impl Iterator<Item = Element> {
+fn mechanism_elements(namespace: &str, methods: &[Method]) -> impl Iterator<Item = Element> {
     methods.iter().map(move |method| Element::new(namespace, "mechanism").with_text(method.name()))
 }
 
-fn binding_list(bindings: &ChannelBindings) -> Element {
+fn channel_binding_feature(bindings: &ChannelBindings) -> Element {
     let kind = |name| Element::new(ns::SASL_CHANNEL_BINDING, "channel-binding").with("type", name);
     let children = bindings.types().map(|it| kind(it.name()));
     Element::new(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding").with_children(children)
 }
 
-fn limits(stanza_bytes: usize, idle_seconds: Option<u32>) -> Element {
+fn limits_feature(stanza_bytes: usize, idle_seconds: Option<u32>) -> Element {
     let limit = |name, value: String| Element::new(ns::STREAM_LIMITS, name).with_text(value);
     Element::new(ns::STREAM_LIMITS, "limits")
         .with_child(limit("max-bytes", stanza_bytes.to_string()))

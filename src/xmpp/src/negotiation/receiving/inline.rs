@@ -16,7 +16,7 @@ use crate::{Element, FullJid, Secret, StanzaError, ns};
 /// The hash functions that an account can be upgraded to.
 pub(super) const UPGRADE_HASHES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
 /// The maximum number of characters of a client's Bind 2 tag that are used in its resource.
-const TAG_CHARS_MAX: usize = 64;
+const BIND_TAG_CHARS_MAX: usize = 64;
 
 /// The requests that `<authenticate/>` carries in addition to the credentials.
 #[derive(Debug)]
@@ -179,9 +179,9 @@ impl Receiving {
     fn bind_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(bind) = inline.requests.bind.take() else { return self.succeed_unbound(*inline) };
         // A device always gets the same resource, so its new session replaces its old one.
-        let suffix = self.device.clone().unwrap_or_else(|| self.random_suffix.clone());
+        let suffix = self.device.clone().unwrap_or_else(|| self.resource_suffix.clone());
         let tag: String =
-            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(TAG_CHARS_MAX).collect();
+            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(BIND_TAG_CHARS_MAX).collect();
         let tagged =
             prepare_resource(&format!("{tag}.{suffix}")).ok().filter(|_| !tag.is_empty()).map(|it| it.into_owned());
         let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();
@@ -223,6 +223,6 @@ impl Receiving {
 
     /// Generates the random resource suffix for a client that does not identify its installation.
     pub(super) fn generate_resource_suffix(&mut self, random: &mut dyn FnMut(&mut [u8])) {
-        self.random_suffix = random_token(random);
+        self.resource_suffix = random_token(random);
     }
 }

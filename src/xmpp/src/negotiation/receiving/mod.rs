@@ -185,9 +185,9 @@ pub struct Receiving {
     unusable_hashes: Vec<crate::sasl::Hash>,
     mechanism: &'static str,
     device: Option<String>,
-    random_suffix: String,
+    resource_suffix: String,
     /// Authentications that failed on this connection.
-    failures: u32,
+    auth_failures: u32,
     state: State,
 }
 
@@ -220,7 +220,7 @@ enum State {
 impl Receiving {
     /// Creates the state machine for a new plaintext connection. With direct TLS, pass [`Event::TlsEstablished`] first.
     pub fn new(offer: Arc<Offer>) -> Self {
-        let (host_offers, host, tls, channel, mechanism, device, random_suffix) = Default::default();
+        let (host_offers, host, tls, channel, mechanism, device, resource_suffix) = Default::default();
         Self {
             offer,
             host_offers,
@@ -231,8 +231,8 @@ impl Receiving {
             unusable_hashes: Vec::new(),
             mechanism,
             device,
-            random_suffix,
-            failures: 0,
+            resource_suffix,
+            auth_failures: 0,
             state: State::Header { account: None },
         }
     }

@@ -8,11 +8,11 @@ use crate::sasl::Mechanism;
 use crate::sasl::client::ClientError;
 use crate::stanza_error::Condition;
 
-const OPEN: &str = "<stream:stream from='im.example.com' id='1' version='1.0' xmlns='jabber:client' \
+const STREAM_HEADER: &str = "<stream:stream from='im.example.com' id='1' version='1.0' xmlns='jabber:client' \
                     xmlns:stream='http://etherx.jabber.org/streams'>";
 
 /// Feeds these server messages in order to a client over TLS, and returns its outcome.
-fn outcome(server_messages: &[&str]) -> Option<Result<String, Failure>> {
+fn client_outcome_after(server_messages: &[&str]) -> Option<Result<String, Failure>> {
     let mut client = Client::new(config());
     client.handle_event(Event::TlsEstablished(bindings()));
     for xml in server_messages {
@@ -41,7 +41,7 @@ fn client_aborts_on_starttls_failure() {
     let mut client = Client::new(config());
     client.handle_event(Event::Connected);
     let starttls = "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>";
-    assert_eq!(client.feed_xml(&format!("{OPEN}{starttls}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(client.feed_xml(&format!("{STREAM_HEADER}{starttls}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
     client.feed_xml("<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
     assert_eq!(client.outcome, Some(Err(Failure::TlsRefused)));
     assert!(!client.wants_tls);
@@ -53,36 +53,36 @@ fn tls_is_used_wherever_it_is_offered() {
     client.handle_event(Event::Connected);
     let both = features(&["SCRAM-SHA-1"])
         .replace("</stream:features>", "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>");
-    assert_eq!(client.feed_xml(&format!("{OPEN}{both}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(client.feed_xml(&format!("{STREAM_HEADER}{both}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
 }
 
 #[test]
 fn client_aborts_on_server_protocol_violation() {
     let is_protocol_failure =
         |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
-    assert!(is_protocol_failure(outcome(&[&OPEN.replace(" version='1.0'", "")])));
-    assert!(is_protocol_failure(outcome(&[&OPEN.replace("im.example.com", "evil.example")])));
-    assert!(is_protocol_failure(outcome(&[OPEN, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));
-    assert!(is_protocol_failure(outcome(&[OPEN, "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"])));
-    assert!(is_protocol_failure(outcome(&[OPEN, "<message><body>hi</body></message>"])));
-    assert_eq!(outcome(&[OPEN, "</stream:stream>"]), Some(Err(Failure::Closed)));
+    assert!(is_protocol_failure(client_outcome_after(&[&STREAM_HEADER.replace(" version='1.0'", "")])));
+    assert!(is_protocol_failure(client_outcome_after(&[&STREAM_HEADER.replace("im.example.com", "evil.example")])));
+    assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));
+    assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"])));
+    assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<message><body>hi</body></message>"])));
+    assert_eq!(client_outcome_after(&[STREAM_HEADER, "</stream:stream>"]), Some(Err(Failure::Closed)));
 }
 
 #[test]
 fn client_aborts_if_no_offered_mechanism_is_usable() {
     let no_mechanism = |names: &str| Some(Err(Failure::NoMechanism(names.into())));
-    assert_eq!(outcome(&[OPEN, &features(&["X-OTHER", "EXTERNAL"])]), no_mechanism("X-OTHER EXTERNAL"));
-    assert_eq!(outcome(&[OPEN, "<stream:features/>"]), no_mechanism(""));
+    assert_eq!(client_outcome_after(&[STREAM_HEADER, &features(&["X-OTHER", "EXTERNAL"])]), no_mechanism("X-OTHER EXTERNAL"));
+    assert_eq!(client_outcome_after(&[STREAM_HEADER, "<stream:features/>"]), no_mechanism(""));
 }
 
 #[test]
 fn client_rejects_scram_success_without_server_signature() {
     let scram = features(&["SCRAM-SHA-256"]);
     let success = "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>=</success>";
-    assert_eq!(outcome(&[OPEN, &scram, success]), Some(Err(Failure::ServerNotAuthentic)));
+    assert_eq!(client_outcome_after(&[STREAM_HEADER, &scram, success]), Some(Err(Failure::ServerNotAuthentic)));
     let garbled = "<challenge xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>A B</challenge>";
     let expected = Failure::Challenge(ClientError::Malformed("it is not base64"));
-    assert_eq!(outcome(&[OPEN, &scram, garbled]), Some(Err(expected)));
+    assert_eq!(client_outcome_after(&[STREAM_HEADER, &scram, garbled]), Some(Err(expected)));
 }
 
 /// Returns an authenticated client that has a stream to resume, and its reply to these features.
@@ -91,9 +91,9 @@ fn resuming_client(features: &str) -> (Client, String) {
     let resumption = Resumption { previous: "some-long-id".into(), handled: 7 };
     let mut client = Client::resuming(config, Some(resumption));
     client.handle_event(Event::TlsEstablished(bindings()));
-    client.feed_xml(&format!("{OPEN}{}", self::features(&["PLAIN"])));
+    client.feed_xml(&format!("{STREAM_HEADER}{}", self::features(&["PLAIN"])));
     client.feed_xml("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>");
-    let sent = client.feed_xml(&format!("{OPEN}<stream:features>{features}</stream:features>"));
+    let sent = client.feed_xml(&format!("{STREAM_HEADER}<stream:features>{features}</stream:features>"));
     (client, sent)
 }
 

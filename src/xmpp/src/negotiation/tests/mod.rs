@@ -19,7 +19,7 @@ use crate::stanza_error::Condition;
 use crate::{Envelope, IqType, StanzaError};
 
 /// The token that is generated from the bytes of [`fake_random`].
-const TOKEN: &str = "QUFBQUFBQUFBQUFBQUFBQUFB";
+const FAKE_RANDOM_TOKEN: &str = "QUFBQUFBQUFBQUFBQUFBQUFB";
 
 /// A deterministic source of randomness for tests.
 fn fake_random(bytes: &mut [u8]) {
@@ -49,13 +49,13 @@ struct Server {
     scanner: Scanner,
     /// If set, the error that answers the next bind request.
     bind_error: Option<StanzaError>,
-    established: Option<String>,
+    bound_jid: Option<String>,
 }
 
 impl Server {
     fn new(offer: Offer) -> Self {
         let machine = Receiving::new(Arc::new(offer));
-        Self { machine, scanner: scanner(), bind_error: None, established: None }
+        Self { machine, scanner: scanner(), bind_error: None, bound_jid: None }
     }
 
     /// Creates a server whose connection uses direct TLS.
@@ -118,7 +118,7 @@ impl Server {
                 "[register]".to_owned() + &self.handle_event(Event::Registered(Envelope::iq(IqType::Result, &id, None)))
             }
             Action::Established(jid) => {
-                self.established = Some(jid.to_string());
+                self.bound_jid = Some(jid.to_string());
                 format!("[established {jid}]")
             }
             Action::Fail(error) => {

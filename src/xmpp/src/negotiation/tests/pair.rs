@@ -75,7 +75,7 @@ struct Pair {
     tamper: Box<dyn Fn(String) -> String>,
     direct_tls: bool,
     /// Everything that either side sent.
-    sent: String,
+    transcript: String,
 }
 
 impl Pair {
@@ -86,7 +86,7 @@ impl Pair {
             bindings: (bindings(), bindings()),
             tamper: Box::new(|text| text),
             direct_tls: false,
-            sent: String::new(),
+            transcript: String::new(),
         }
     }
 
@@ -98,8 +98,8 @@ impl Pair {
         };
         for _ in 0..12 {
             let answer = (self.tamper)(self.server.feed_xml(&client_output));
-            self.sent += &client_output;
-            self.sent += &answer;
+            self.transcript += &client_output;
+            self.transcript += &answer;
             // Text in square brackets is for the server's driver, not for the client.
             let client_input = answer.split(['[', ']']).step_by(2).collect::<String>();
             client_output = self.client.feed_xml(&client_input);
@@ -110,7 +110,7 @@ impl Pair {
                 return outcome;
             }
         }
-        panic!("the negotiation did not finish: {}", self.sent);
+        panic!("the negotiation did not finish: {}", self.transcript);
     }
 
     fn establish_tls(&mut self) -> String {
@@ -119,15 +119,15 @@ impl Pair {
     }
 }
 
-const ESTABLISHED: &str = "juliet@im.example.com/balcony";
+const BOUND_JID: &str = "juliet@im.example.com/balcony";
 
 #[test]
 fn negotiation_succeeds_over_starttls_and_direct_tls() {
     for direct_tls in [false, true] {
         let mut pair = Pair::new(offer(), config());
         pair.direct_tls = direct_tls;
-        assert_eq!(pair.run(), Ok(ESTABLISHED.into()));
-        assert_eq!(pair.server.established.as_deref(), Some(ESTABLISHED));
+        assert_eq!(pair.run(), Ok(BOUND_JID.into()));
+        assert_eq!(pair.server.bound_jid.as_deref(), Some(BOUND_JID));
     }
 }
 
@@ -140,8 +140,8 @@ fn negotiation_succeeds_with_every_sasl_mechanism() {
                 pair.bindings = Default::default();
             }
             pair.direct_tls = direct_tls;
-            assert_eq!(pair.run(), Ok(ESTABLISHED.into()), "{mechanism:?}");
-            assert!(pair.sent.contains(&format!(" mechanism='{}'>", mechanism.name())), "{}", pair.sent);
+            assert_eq!(pair.run(), Ok(BOUND_JID.into()), "{mechanism:?}");
+            assert!(pair.transcript.contains(&format!(" mechanism='{}'>", mechanism.name())), "{}", pair.transcript);
         }
     }
 }
@@ -149,7 +149,7 @@ fn negotiation_succeeds_with_every_sasl_mechanism() {
 #[test]
 fn plaintext_requires_both_sides_to_allow_it() {
     let plaintext = || Offer { starttls: false, require_tls: false, ..offer() };
-    assert_eq!(Pair::new(plaintext(), Config { require_tls: false, ..config() }).run(), Ok(ESTABLISHED.into()));
+    assert_eq!(Pair::new(plaintext(), Config { require_tls: false, ..config() }).run(), Ok(BOUND_JID.into()));
     assert_eq!(Pair::new(plaintext(), config()).run(), Err(Failure::TlsNotOffered));
 }
 

@@ -2,27 +2,27 @@
 
 use proptest::prelude::*;
 
-use super::{Server, TOKEN, bindings, offer};
+use super::{Server, FAKE_RANDOM_TOKEN, bindings, offer};
 use crate::negotiation::receiving::{Event, Offer};
 use crate::sasl::{ChannelBindings, encode_base64};
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
 
-const OPEN: &str = "<?xml version='1.0'?><stream:stream to='im.example.com' version='1.0' xml:lang='en' \
+const STREAM_HEADER: &str = "<?xml version='1.0'?><stream:stream to='im.example.com' version='1.0' xml:lang='en' \
                     xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
-const SASL: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-sasl'";
-const STREAMS: &str = "urn:ietf:params:xml:ns:xmpp-streams";
+const SASL_XMLNS: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-sasl'";
+const STREAM_ERRORS_NS: &str = "urn:ietf:params:xml:ns:xmpp-streams";
 
 fn header(from: &str) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
-         from='{from}' id='{TOKEN}' version='1.0' xml:lang='en'>"
+         from='{from}' id='{FAKE_RANDOM_TOKEN}' version='1.0' xml:lang='en'>"
     )
 }
 
 fn stream_error(condition: &str) -> String {
-    format!("<stream:error><{condition} xmlns='{STREAMS}'/></stream:error></stream:stream>[close]")
+    format!("<stream:error><{condition} xmlns='{STREAM_ERRORS_NS}'/></stream:error></stream:stream>[close]")
 }
 
 fn management_failed(attributes: &str, condition: &str) -> String {
@@ -32,32 +32,32 @@ fn management_failed(attributes: &str, condition: &str) -> String {
 }
 
 fn plain_auth(message: &str) -> String {
-    format!("<auth {SASL} mechanism='PLAIN'>{}</auth>", encode_base64(message.as_bytes()))
+    format!("<auth {SASL_XMLNS} mechanism='PLAIN'>{}</auth>", encode_base64(message.as_bytes()))
 }
 
 fn sasl_failure(condition: &str) -> String {
-    format!("<failure {SASL}><{condition}/></failure>")
+    format!("<failure {SASL_XMLNS}><{condition}/></failure>")
 }
 
 /// A server whose client has authenticated over direct TLS and restarted the stream.
 fn authenticated_server(offer: Offer) -> Server {
     let mut server = Server::with_direct_tls(offer, ChannelBindings::default());
-    server.feed_xml(OPEN);
-    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL_XMLNS}></success>[restart]"));
+    server.feed_xml(STREAM_HEADER);
     server
 }
 
-fn open_with(attributes: &str) -> String {
+fn stream_header_with(attributes: &str) -> String {
     format!("<stream:stream {attributes} xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>")
 }
 
 /// RFC 6120 §4.9.1.1, §4.4: the recipient of a stream error closes the stream without sending an error of its own.
 #[test]
 fn client_stream_error_is_answered_by_closing() {
-    let error = format!("<stream:error><not-well-formed xmlns='{STREAMS}'/></stream:error>");
+    let error = format!("<stream:error><not-well-formed xmlns='{STREAM_ERRORS_NS}'/></stream:error>");
     let mut fresh = Server::new(offer());
-    fresh.feed_xml(OPEN);
+    fresh.feed_xml(STREAM_HEADER);
     for mut server in [fresh, authenticated_server(offer())] {
         assert_eq!(server.feed_xml(&error), "</stream:stream>[close]");
     }
@@ -67,7 +67,7 @@ fn client_stream_error_is_answered_by_closing() {
 fn login_matches_rfc_6120_section_9_1() {
     let mut server = Server::new(offer());
     assert_eq!(
-        server.feed_xml(OPEN),
+        server.feed_xml(STREAM_HEADER),
         header("im.example.com")
             + "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>\
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"
@@ -75,7 +75,7 @@ fn login_matches_rfc_6120_section_9_1() {
     assert_eq!(server.feed_xml(STARTTLS), "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>[tls]");
     assert_eq!(server.handle_event(Event::TlsEstablished(bindings())), "");
     assert_eq!(
-        server.feed_xml(OPEN),
+        server.feed_xml(STREAM_HEADER),
         header("im.example.com")
             + "<stream:features><mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>\
                <mechanism>SCRAM-SHA-512-PLUS</mechanism><mechanism>SCRAM-SHA-256-PLUS</mechanism>\
@@ -91,7 +91,7 @@ fn login_matches_rfc_6120_section_9_1() {
         "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'></success>[restart]"
     );
     assert_eq!(
-        server.feed_xml(OPEN),
+        server.feed_xml(STREAM_HEADER),
         header("im.example.com")
             + "<stream:features><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>\
                <session xmlns='urn:ietf:params:xml:ns:xmpp-session'><optional/></session>\
@@ -123,13 +123,13 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
     ] {
         let mut server = Server::new(offer());
         assert_eq!(
-            server.feed_xml(&open_with(attributes)),
+            server.feed_xml(&stream_header_with(attributes)),
             header("im.example.com") + &stream_error(condition),
             "{attributes}"
         );
         assert_eq!(server.feed_xml(STARTTLS), "");
     }
-    let between_servers = open_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
+    let between_servers = stream_header_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
     assert_eq!(
         Server::new(offer()).feed_xml(&between_servers),
         header("im.example.com") + &stream_error("invalid-namespace")
@@ -139,14 +139,14 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
 #[test]
 fn higher_version_and_unnormalized_domain_are_accepted() {
     for attributes in ["to='IM.Example.com.' version='1.0'", "to='im.example.com' version='2.7'"] {
-        assert!(Server::new(offer()).feed_xml(&open_with(attributes)).contains("<starttls"), "{attributes}");
+        assert!(Server::new(offer()).feed_xml(&stream_header_with(attributes)).contains("<starttls"), "{attributes}");
     }
 }
 
 #[test]
 fn response_header_is_addressed_to_the_clients_from() {
     let answer =
-        Server::new(offer()).feed_xml(&open_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
+        Server::new(offer()).feed_xml(&stream_header_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
     assert!(answer.contains(" from='im.example.com' to='juliet@im.example.com' "), "{answer}");
 }
 
@@ -161,16 +161,16 @@ fn non_xmpp_input_gets_a_response_header_and_stream_error() {
 fn a_restarted_stream_must_address_the_same_domain() {
     // T22: the client switches to another virtual host after STARTTLS, or after SASL.
     let mut server = Server::new(offer());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     server.feed_xml(STARTTLS);
     server.handle_event(Event::TlsEstablished(bindings()));
-    let answer = server.feed_xml(&open_with("to='example.org' version='1.0'"));
+    let answer = server.feed_xml(&stream_header_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
-    let answer = server.feed_xml(&open_with("to='example.org' version='1.0'"));
+    let answer = server.feed_xml(&stream_header_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
 
@@ -184,9 +184,9 @@ fn after_authentication_from_must_be_the_account() {
         ("@", false),
     ] {
         let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-        server.feed_xml(&open_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
+        server.feed_xml(&stream_header_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
         server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
-        let answer = server.feed_xml(&open_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
+        let answer = server.feed_xml(&stream_header_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
         assert_eq!(answer.contains("<bind "), allowed, "{answer}");
         assert_eq!(answer.ends_with(&stream_error("invalid-from")), !allowed, "{answer}");
     }
@@ -196,16 +196,16 @@ fn after_authentication_from_must_be_the_account() {
 fn plaintext_authentication_is_refused_when_tls_is_required() {
     // T7: no mechanism is offered or accepted before TLS.
     let mut server = Server::new(offer());
-    assert!(!server.feed_xml(OPEN).contains("mechanism"));
+    assert!(!server.feed_xml(STREAM_HEADER).contains("mechanism"));
     assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
-    let scram = format!("<auth {SASL} mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>");
+    let scram = format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>");
     assert_eq!(server.feed_xml(&scram), sasl_failure("encryption-required"));
 }
 
 #[test]
 fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
     let mut server = Server::new(Offer { require_tls: false, ..offer() });
-    let features = server.feed_xml(OPEN);
+    let features = server.feed_xml(STREAM_HEADER);
     assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"), "{features}");
     assert!(features.contains("<mechanism>SCRAM-SHA-1</mechanism>"), "{features}");
     assert!(!features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
@@ -214,13 +214,13 @@ fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
 
 #[test]
 fn scram_plus_is_not_offered_without_channel_bindings() {
-    let features = Server::with_direct_tls(offer(), ChannelBindings::default()).feed_xml(OPEN);
+    let features = Server::with_direct_tls(offer(), ChannelBindings::default()).feed_xml(STREAM_HEADER);
     assert!(features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
 }
 
 #[test]
 fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
-    let answer = Server::new(Offer { starttls: false, ..offer() }).feed_xml(OPEN);
+    let answer = Server::new(Offer { starttls: false, ..offer() }).feed_xml(STREAM_HEADER);
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
 
@@ -229,18 +229,18 @@ fn starttls_where_it_is_not_offered_fails() {
     // RFC 6120 §5.4.2.2
     let refused = "<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:stream>[close]";
     let mut server = Server::with_direct_tls(offer(), bindings());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(STARTTLS), refused);
 
     let mut server = Server::new(Offer { starttls: false, require_tls: false, ..offer() });
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(STARTTLS), refused);
 }
 
 #[test]
 fn no_stream_error_is_sent_between_proceed_and_tls_handshake() {
     let mut server = Server::new(offer());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     server.feed_xml(STARTTLS);
     assert_eq!(server.handle_event(Event::Failed(StreamCondition::PolicyViolation.into())), "");
 }
@@ -260,7 +260,7 @@ fn unexpected_element_before_authentication_closes_the_stream() {
         "<compress xmlns='http://jabber.org/protocol/compress'><method>zlib</method></compress>",
     ] {
         let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-        server.feed_xml(OPEN);
+        server.feed_xml(STREAM_HEADER);
         assert_eq!(server.feed_xml(xml), stream_error("not-authorized"), "{xml}");
         assert_eq!(server.feed_xml("<presence/>"), "");
     }
@@ -270,11 +270,11 @@ fn unexpected_element_before_authentication_closes_the_stream() {
 #[test]
 fn stream_management_is_refused_before_authentication() {
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     for xml in ["<enable xmlns='urn:xmpp:sm:3'/>", "<resume xmlns='urn:xmpp:sm:3' previd='known' h='0'/>"] {
         assert_eq!(server.feed_xml(xml), management_failed("", "unexpected-request"), "{xml}");
     }
-    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL}></success>[restart]"));
+    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL_XMLNS}></success>[restart]"));
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
 #[test]
 fn server_closes_the_stream_after_the_clients_end_tag() {
     let mut server = Server::new(offer());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml("</stream:stream>"), "</stream:stream>[close]");
     assert_eq!(authenticated_server(offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
 }
@@ -329,7 +329,7 @@ fn server_closes_the_stream_after_the_clients_end_tag() {
 fn failed_authentications_are_answered_and_counted() {
     // RFC 6120 §6.4.5: the third failure closes the stream.
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(&plain_auth("\0juliet\0wrong")), sasl_failure("not-authorized"));
     assert_eq!(server.feed_xml(&plain_auth("\0nobody\0wrong")), sasl_failure("not-authorized"));
     let last = server.feed_xml(&plain_auth("\0juliet\0wrong"));
@@ -340,7 +340,7 @@ fn failed_authentications_are_answered_and_counted() {
 #[test]
 fn client_may_retry_after_failed_authentication() {
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     server.feed_xml(&plain_auth("\0juliet\0wrong"));
     assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 }
@@ -348,34 +348,34 @@ fn client_may_retry_after_failed_authentication() {
 #[test]
 fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
     for (xml, condition) in [
-        (format!("<auth {SASL} mechanism='X-OTHER'>=</auth>"), "invalid-mechanism"),
-        (format!("<auth {SASL}>=</auth>"), "invalid-mechanism"),
-        (format!("<auth {SASL} mechanism='SCRAM-SHA-1-PLUS'>=</auth>"), "invalid-mechanism"),
-        (format!("<auth {SASL} mechanism='PLAIN'>A B</auth>"), "incorrect-encoding"),
+        (format!("<auth {SASL_XMLNS} mechanism='X-OTHER'>=</auth>"), "invalid-mechanism"),
+        (format!("<auth {SASL_XMLNS}>=</auth>"), "invalid-mechanism"),
+        (format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1-PLUS'>=</auth>"), "invalid-mechanism"),
+        (format!("<auth {SASL_XMLNS} mechanism='PLAIN'>A B</auth>"), "incorrect-encoding"),
         (plain_auth("romeo\0juliet\0r0m30myr0m30"), "invalid-authzid"),
     ] {
         let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-        server.feed_xml(OPEN);
+        server.feed_xml(STREAM_HEADER);
         assert_eq!(server.feed_xml(&xml), sasl_failure(condition), "{xml}");
     }
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
-    assert!(server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>"));
+    server.feed_xml(STREAM_HEADER);
+    assert!(server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>"));
 }
 
 #[test]
 fn sasl_exchange_may_omit_initial_response_and_may_be_aborted() {
     // RFC 6120 §6.4.2, §6.4.4
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     assert_eq!(
-        server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>")),
-        format!("<challenge {SASL}></challenge>")
+        server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'/>")),
+        format!("<challenge {SASL_XMLNS}></challenge>")
     );
-    assert_eq!(server.feed_xml(&format!("<abort {SASL}/>")), sasl_failure("aborted"));
-    server.feed_xml(&format!("<auth {SASL} mechanism='PLAIN'/>"));
+    assert_eq!(server.feed_xml(&format!("<abort {SASL_XMLNS}/>")), sasl_failure("aborted"));
+    server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'/>"));
     let message = encode_base64(b"\0juliet\0r0m30myr0m30");
-    assert!(server.feed_xml(&format!("<response {SASL}>{message}</response>")).ends_with("[restart]"));
+    assert!(server.feed_xml(&format!("<response {SASL_XMLNS}>{message}</response>")).ends_with("[restart]"));
 }
 
 #[test]
@@ -386,7 +386,7 @@ fn server_generates_a_resource_if_none_is_requested() {
     ] {
         let mut server = authenticated_server(offer());
         server.feed_xml(&format!("<iq type='set' id='1'>{bind}</iq>"));
-        assert_eq!(server.established.as_deref(), Some("juliet@im.example.com/made-here"));
+        assert_eq!(server.bound_jid.as_deref(), Some("juliet@im.example.com/made-here"));
     }
 }
 
@@ -406,7 +406,7 @@ fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
     assert!(server.feed_xml(&bind("balcony")).contains("<error type='wait'><resource-constraint "));
 
     server.feed_xml(&bind("the\u{A0}balcony"));
-    assert_eq!(server.established.as_deref(), Some("juliet@im.example.com/the balcony"));
+    assert_eq!(server.bound_jid.as_deref(), Some("juliet@im.example.com/the balcony"));
 }
 
 #[test]
@@ -415,16 +415,16 @@ fn registration_is_served_where_it_is_offered() {
     let query = "<iq type='get' id='r1'><query xmlns='jabber:iq:register'/></iq>";
 
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
-    assert!(server.feed_xml(OPEN).contains("<register xmlns='http://jabber.org/features/iq-register'/>"));
+    assert!(server.feed_xml(STREAM_HEADER).contains("<register xmlns='http://jabber.org/features/iq-register'/>"));
     assert_eq!(server.feed_xml(query), "[register]<iq type='result' id='r1'/>");
     assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
 
     let mut server = Server::new(registering());
-    assert!(!server.feed_xml(OPEN).contains("iq-register"));
+    assert!(!server.feed_xml(STREAM_HEADER).contains("iq-register"));
     assert_eq!(server.feed_xml(query), stream_error("not-authorized"));
 
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
-    server.feed_xml(OPEN);
+    server.feed_xml(STREAM_HEADER);
     let query_to_other_domain = "<iq type='get' id='r1' to='example.org'><query xmlns='jabber:iq:register'/></iq>";
     assert_eq!(server.feed_xml(query_to_other_domain), stream_error("not-authorized"));
 }
@@ -448,7 +448,7 @@ proptest! {
         let offer = Offer { registration: true, require_tls: is_tls, ..offer() };
         let mut server = if is_tls { Server::with_direct_tls(offer, bindings()) } else { Server::new(offer) };
         let sent: String = client_fragments.iter().map(|xml| server.feed_xml(xml)).collect();
-        prop_assert_eq!(&server.established, &None);
+        prop_assert_eq!(&server.bound_jid, &None);
         prop_assert!(sent.matches("[close]").count() <= 1, "{}", sent);
     }
 }
@@ -458,16 +458,16 @@ fn fragments() -> Vec<String> {
     let bind = "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
     let register = "<iq type='get' id='1'><query xmlns='jabber:iq:register'/></iq>";
     let scram = encode_base64(b"n,,n=juliet,r=abc");
-    [OPEN, OPEN, STARTTLS, bind, register, "</stream:stream>", "<presence/>", " ", "<!-- -->", "<a", "/>"]
+    [STREAM_HEADER, STREAM_HEADER, STARTTLS, bind, register, "</stream:stream>", "<presence/>", " ", "<!-- -->", "<a", "/>"]
         .into_iter()
         .map(str::to_owned)
         .chain([
             plain_auth("\0juliet\0wrong"),
-            format!("<auth {SASL} mechanism='SCRAM-SHA-1'>{scram}</auth>"),
-            format!("<auth {SASL} mechanism='SCRAM-SHA-1'/>"),
-            format!("<response {SASL}>{scram}</response>"),
-            format!("<response {SASL}>Yz1iaXdzLHI9YWJjLHA9QUFBQQ==</response>"),
-            format!("<abort {SASL}/>"),
+            format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'>{scram}</auth>"),
+            format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'/>"),
+            format!("<response {SASL_XMLNS}>{scram}</response>"),
+            format!("<response {SASL_XMLNS}>Yz1iaXdzLHI9YWJjLHA9QUFBQQ==</response>"),
+            format!("<abort {SASL_XMLNS}/>"),
         ])
         .collect()
 }

@@ -1,14 +1,14 @@
 //! Tests that the children that only a server may add are stripped from other senders' stanzas (threat T25).
 
-use super::items;
+use super::scan_items;
 use crate::Envelope;
 use crate::envelope::{Flags, Name};
 use crate::ns;
 use crate::scan::Item;
 
 /// Strips a message with `content`. Returns the result and the number of children removed.
-fn stripped(content: &str) -> (Envelope, usize) {
-    let found = items(&format!("<message xmlns:s='urn:xmpp:sid:0'>{content}</message>"));
+fn strip_from_message(content: &str) -> (Envelope, usize) {
+    let found = scan_items(&format!("<message xmlns:s='urn:xmpp:sid:0'>{content}</message>"));
     let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
     let mut envelope = envelope.clone();
     let removed = envelope
@@ -19,7 +19,7 @@ fn stripped(content: &str) -> (Envelope, usize) {
 
 #[test]
 fn forged_server_elements_are_stripped_in_every_spelling() {
-    let (envelope, removed) = stripped(
+    let (envelope, removed) = strip_from_message(
         "<body>a</body><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@capulet.example' id='1'/>\
          <s:stanza-id by='juliet@CAPULET.example' id='2'><s:stanza-id/></s:stanza-id >text\
          <z:stanza-id xmlns:z='urn:xmpp:sid&#58;0' by='capulet&#46;example' id='3'/>\
@@ -40,7 +40,7 @@ fn third_party_and_nested_elements_are_not_stripped() {
                    <delay xmlns='urn:xmpp:delay' from='montague.example' stamp=''/><s:origin-id id='2'/>\
                    <private xmlns='urn:xmpp:carbons:2'/><stanza-id/>\
                    <x xmlns='urn:x'><s:stanza-id by='capulet.example' id='3'/></x>";
-    let (envelope, removed) = stripped(content);
+    let (envelope, removed) = strip_from_message(content);
     assert_eq!((envelope.content.as_ref(), removed), (content.as_bytes(), 0));
 }
 
@@ -53,7 +53,7 @@ fn scanner_flags_stanzas_that_may_need_stripping() {
         ("<s:stanza-id/>", true),
         ("<stanza-id/>", false),
     ] {
-        let found = items(&format!("<presence xmlns:s='{}'>{content}</presence>", ns::STANZA_ID));
+        let found = scan_items(&format!("<presence xmlns:s='{}'>{content}</presence>", ns::STANZA_ID));
         let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
         assert_eq!(envelope.flags.has(Flags::ASSERTED), expected, "{content}");
     }

@@ -1,19 +1,19 @@
 //! Tests the scanner against hostile input: threats T1, T2, T3 and T5, and the checks that quick-xml leaves to its caller.
 
-use super::{HEADER, error_in_stream, error_with_limits, items, scan, scan_error};
+use super::{HEADER, error_in_stream, error_with_limits, scan, scan_error, scan_items};
 use crate::StreamError;
 use crate::scan::{Item, Limits, ScanError};
 use crate::stream_error::StreamCondition;
 
 /// The stream error that `text` causes after a header, scanned both in one chunk and byte by byte.
-fn condition(text: impl AsRef<[u8]>) -> StreamCondition {
+fn refusal_condition(text: impl AsRef<[u8]>) -> StreamCondition {
     StreamError::from(error_in_stream(text)).condition
 }
 
 /// Asserts that each of `texts` ends the stream with `expected`.
 fn assert_refused<T: AsRef<[u8]> + std::fmt::Debug>(expected: StreamCondition, texts: impl IntoIterator<Item = T>) {
     for text in texts {
-        assert_eq!(condition(&text), expected, "{text:?}");
+        assert_eq!(refusal_condition(&text), expected, "{text:?}");
     }
 }
 
@@ -63,7 +63,7 @@ fn illegal_xml_characters_are_refused() {
             ],
         );
     }
-    assert_eq!(items("<message x='\u{fffd}\u{10ffff}\u{7f}'>\t\r\n\u{85}\u{feff}</message>").len(), 1);
+    assert_eq!(scan_items("<message x='\u{fffd}\u{10ffff}\u{7f}'>\t\r\n\u{85}\u{feff}</message>").len(), 1);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn references_to_illegal_characters_are_refused() {
     for bad in ["&#0;", "&#1;", "&#x1F;", "&#xD800;", "&#xFFFE;", "&#65535;", "&#x110000;", "&#99999999999999;"] {
         assert_refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
-    assert_eq!(items("<message x='&#9;&#x0000000000010FFFF;'>&#xe9;&#xE9;&#32;</message>").len(), 1);
+    assert_eq!(scan_items("<message x='&#9;&#x0000000000010FFFF;'>&#xe9;&#xE9;&#32;</message>").len(), 1);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn only_predefined_entities_are_accepted() {
     {
         assert_refused(NotWellFormed, [format!("<message>{bad}</message>"), format!("<message x='{bad}'/>")]);
     }
-    assert_eq!(items("<message x='&lt;&gt;&amp;&apos;&quot;'>&lt;&gt;&amp;&apos;&quot;</message>").len(), 1);
+    assert_eq!(scan_items("<message x='&lt;&gt;&amp;&apos;&quot;'>&lt;&gt;&amp;&apos;&quot;</message>").len(), 1);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn cdata_terminator_in_text_is_refused() {
         NotWellFormed,
         ["<message>]]></message>", "<message>a]]]>b</message>", "<message>\n]]>&amp;</message>"],
     );
-    assert_eq!(items("<message>]] > ]&#93;></message><message><![CDATA[]]]]><![CDATA[>]]></message>").len(), 2);
+    assert_eq!(scan_items("<message>]] > ]&#93;></message><message><![CDATA[]]]]><![CDATA[>]]></message>").len(), 2);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn invalid_xml_names_are_refused() {
         assert_refused(NotWellFormed, [format!("<message><{bad}/></message>"), format!("<message {bad}='x'/>")]);
     }
     assert_refused(NotWellFormed, ["< message/>", "<>", "</>", "<message>< /message>", "<message></ message>", "<=/>"]);
-    assert_eq!(items("<message><é a·\u{300}='x'/><_-.1/></message>").len(), 1);
+    assert_eq!(scan_items("<message><é a·\u{300}='x'/><_-.1/></message>").len(), 1);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn attributes_with_the_same_expanded_name_are_refused() {
             "<message xmlns:a='urn:x'><z xmlns:b='urn:x' b:y='1' a:y='2'/></message>",
         ],
     );
-    assert_eq!(items("<message xmlns='jabber:client' xmlns:a='jabber:client' y='1' a:y='2'/>").len(), 1);
+    assert_eq!(scan_items("<message xmlns='jabber:client' xmlns:a='jabber:client' y='1' a:y='2'/>").len(), 1);
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn illegal_namespace_declarations_are_refused() {
             "<x xmlns='http://www.w3.org/2000/xmlns/'/>",
         ],
     );
-    assert_eq!(items("<message xmlns:xml='http://www.w3.org/XML/1998/namespace'><x xmlns=''/></message>").len(), 1);
+    assert_eq!(scan_items("<message xmlns:xml='http://www.w3.org/XML/1998/namespace'><x xmlns=''/></message>").len(), 1);
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn invalid_utf_8_is_refused_in_every_position() {
             ("<message xmlns:a", "='y'/>"),
         ] {
             let text = [before.as_bytes(), bad, after.as_bytes()].concat();
-            assert_eq!(condition(&text), UnsupportedEncoding, "{}", String::from_utf8_lossy(&text));
+            assert_eq!(refusal_condition(&text), UnsupportedEncoding, "{}", String::from_utf8_lossy(&text));
         }
     }
 }
@@ -239,11 +239,11 @@ fn exceeding_an_xml_limit_ends_the_stream() {
     let attributes = |count: usize| (0..count).map(|at| format!(" a{at}=''")).collect::<String>();
     let declarations = |count: usize| (0..count).map(|at| format!(" xmlns:a{at}='u'")).collect::<String>();
     let nested = |depth: usize| "<a>".repeat(depth) + &"</a>".repeat(depth);
-    assert_eq!(items(&format!("<message{}/>", attributes(64))).len(), 1);
+    assert_eq!(scan_items(&format!("<message{}/>", attributes(64))).len(), 1);
     // The header's `stream` prefix counts towards the limit of 32 declarations.
-    assert_eq!(items(&format!("<message{}/>", declarations(30))).len(), 1);
-    assert_eq!(items(&format!("<message>{}</message>", nested(63))).len(), 1);
-    assert_eq!(items(&format!("<message><{}/></message>", "a".repeat(256))).len(), 1);
+    assert_eq!(scan_items(&format!("<message{}/>", declarations(30))).len(), 1);
+    assert_eq!(scan_items(&format!("<message>{}</message>", nested(63))).len(), 1);
+    assert_eq!(scan_items(&format!("<message><{}/></message>", "a".repeat(256))).len(), 1);
     assert_refused(
         PolicyViolation,
         [
@@ -308,7 +308,7 @@ fn new_limits_apply_from_the_next_element() {
 #[test]
 fn only_whitespace_is_allowed_between_stanzas() {
     assert_refused(BadFormat, ["x", "<message/>x", "<![CDATA[ ]]>", "\u{a0}"]);
-    assert_eq!(items(" <message/>\r\n\t<message/> ").len(), 2);
+    assert_eq!(scan_items(" <message/>\r\n\t<message/> ").len(), 2);
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> (Vec<
 }
 
 /// The items that `text` yields when scanned after [`HEADER`].
-fn items(text: &str) -> Vec<Item> {
+fn scan_items(text: &str) -> Vec<Item> {
     let whole = format!("{HEADER}{text}");
     let (mut items, end) = scan(Limits::AUTHENTICATED, [whole.as_bytes()]);
     end.unwrap_or_else(|error| panic!("{text}: {error}"));

@@ -1,13 +1,13 @@
 //! Tests the scanner on complete streams (RFC 6120 §4, §9).
 
-use super::{HEADER, error_in_stream, items, scan, scan_error};
+use super::{HEADER, error_in_stream, scan, scan_error, scan_items};
 use crate::envelope::{Flags, IqType, MessageType, Name, StanzaType};
 use crate::scan::{Item, Limits, ScanError, Scanner, StreamHeader};
 use crate::stanza_error::Condition;
 use crate::{Element, Envelope, Jid, ns};
 
 fn stanza(text: &str) -> Envelope {
-    match items(text).as_slice() {
+    match scan_items(text).as_slice() {
         [Item::Stanza(envelope)] => envelope.clone(),
         other => panic!("{text}: {other:?}"),
     }
@@ -148,7 +148,7 @@ fn prefixed_and_prefix_free_streams_parse_and_the_header_is_validated() {
 #[test]
 fn a_first_level_element_in_the_content_namespace_is_a_stanza_or_an_error() {
     assert_eq!(error_in_stream("<query/>"), ScanError::UnsupportedStanzaType);
-    let foreign = items("<message xmlns='jabber:server'/>");
+    let foreign = scan_items("<message xmlns='jabber:server'/>");
     assert_eq!(foreign, [Item::Element(Element::new(ns::SERVER, "message"))]);
 }
 
@@ -165,12 +165,12 @@ fn invalid_stanza_yields_a_stanza_error_and_the_stream_continues() {
         ("<iq id='1' type='get'/>", Condition::BadRequest),
         ("<iq id='1' type='set'><x xmlns='urn:x'/><y xmlns='urn:x'/></iq>", Condition::BadRequest),
     ] {
-        let found = items(&format!("{text}<presence/>"));
+        let found = scan_items(&format!("{text}<presence/>"));
         let [Item::Rejected(rejected), Item::Stanza(_)] = found.as_slice() else { panic!("{text}: {found:?}") };
         assert_eq!((rejected.error.condition, rejected.id.as_deref()), (condition, Some("1")), "{text}");
         assert!(rejected.kind.may_be_answered());
     }
-    let found = items("<iq type='get' to='capulet.example'><ping xmlns='urn:xmpp:ping'/></iq>");
+    let found = scan_items("<iq type='get' to='capulet.example'><ping xmlns='urn:xmpp:ping'/></iq>");
     let [Item::Rejected(rejected)] = found.as_slice() else { panic!("{found:?}") };
     assert_eq!((rejected.id.as_deref(), &rejected.to), (None, &jid("capulet.example")));
 }
