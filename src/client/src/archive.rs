@@ -105,7 +105,7 @@ impl Archive {
         let mut iq = Envelope::iq(IqType::Set, &id, Some(&query.to_element()));
         iq.to = self.owner.clone();
         let answer = self.client.query(iq, self.page_size as usize).await?;
-        let fin = answer.iq.payload_element()?.ok_or_else(|| malformed("the response is empty"))?;
+        let fin = answer.iq.payload_element()?.ok_or_else(|| malformed_error("the response is empty"))?;
         Ok((answer.results, Fin::parse(&fin)?))
     }
 }
@@ -162,7 +162,7 @@ impl History {
             Direction::Backwards => fin.page.first,
         };
         if !fin.complete && (boundary_id.is_none() || boundary_id == self.cursor) {
-            return Err(malformed("more pages follow, but the response has no new <first/> or <last/> id"));
+            return Err(malformed_error("more pages follow, but the response has no new <first/> or <last/> id"));
         }
         self.page.extend(results.into_iter().map(Archived::new));
         if self.direction == Direction::Backwards {
@@ -181,6 +181,6 @@ impl Archived {
     }
 }
 
-fn malformed(reason: &str) -> Error {
+fn malformed_error(reason: &str) -> Error {
     Error::Malformed(format!("a page of an archive: {reason}"))
 }

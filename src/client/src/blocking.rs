@@ -16,7 +16,7 @@ pub enum Change {
     Unblocked(Vec<Jid>),
 }
 
-fn addresses(list: &Element) -> Vec<Jid> {
+fn parse_item_jids(list: &Element) -> Vec<Jid> {
     list.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect()
 }
 
@@ -26,7 +26,7 @@ impl Client {
     /// # Errors
     /// As [`Client::get`].
     pub async fn block_list(&self) -> Result<Vec<Jid>, Error> {
-        Ok(addresses(&self.fetch(None, &Element::new(NAMESPACE, "blocklist")).await?))
+        Ok(parse_item_jids(&self.get_required_payload(None, &Element::new(NAMESPACE, "blocklist")).await?))
     }
 
     /// Subscribes to changes of the block list. The server sends them only after the session has fetched the list.
@@ -42,7 +42,7 @@ impl Client {
             if !is_own || !(request.is(NAMESPACE, "block") || request.is(NAMESPACE, "unblock")) {
                 return Some(request);
             }
-            subscription.push(change(addresses(&request.payload()?)));
+            subscription.push(change(parse_item_jids(&request.payload()?)));
             request.answer(None);
             None
         })

@@ -13,7 +13,7 @@ use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::{Element, Envelope, FullJid, IqType, Jid, StanzaType};
 
 use crate::config::{Config, Timeouts};
-use crate::connection::{COMMANDS_MAX, Command, Connection, EVENTS_MAX, Request, UNANSWERED_MAX};
+use crate::connection::{QUEUED_COMMANDS_MAX, Command, Connection, QUEUED_EVENTS_MAX, Request, UNANSWERED_REQUESTS_MAX};
 use crate::event::Events;
 use crate::extension::Registry;
 use crate::management::StreamManagement;
@@ -69,9 +69,9 @@ impl Client {
     /// Creates a client from an established stream.
     pub fn from_stream(stream: Stream, established: Established, config: Config) -> (Self, Events) {
         // The items are boxed, because even an empty channel allocates space for 32 of them.
-        let (commands, commands_rx) = mpsc::channel(COMMANDS_MAX);
-        let (answers_tx, answers_rx) = mpsc::channel(UNANSWERED_MAX);
-        let (events, events_rx) = mpsc::channel(EVENTS_MAX);
+        let (commands, commands_rx) = mpsc::channel(QUEUED_COMMANDS_MAX);
+        let (answers_tx, answers_rx) = mpsc::channel(UNANSWERED_REQUESTS_MAX);
+        let (events, events_rx) = mpsc::channel(QUEUED_EVENTS_MAX);
         let (jid, features) = (established.jid.clone(), established.features.clone());
         let info = SessionInfo { jid: jid.clone(), features, tls: stream.tls().cloned() };
         let (session, session_rx) = watch::channel(Some(Arc::new(info)));
@@ -83,7 +83,7 @@ impl Client {
         let connection = Connection {
             registry: registry.clone(),
             management: StreamManagement::new(config.management.clone()),
-            pending: PendingRequests::default(),
+            pending_requests: PendingRequests::default(),
             presence: None,
             rooms: Rooms::default(),
             forged_stanza_count: forged_stanza_count.clone(),

@@ -51,11 +51,11 @@ pub(crate) struct Request {
 }
 
 /// Capacity of the command queue. Senders wait while it is full.
-pub(crate) const COMMANDS_MAX: usize = 64;
+pub(crate) const QUEUED_COMMANDS_MAX: usize = 64;
 /// Capacity of the event channel. The task buffers this many more events itself, then stops reading from the connection.
-pub(crate) const EVENTS_MAX: usize = 256;
+pub(crate) const QUEUED_EVENTS_MAX: usize = 256;
 /// The maximum number of unanswered incoming requests. Further ones are refused with `resource-constraint`.
-pub(crate) const UNANSWERED_MAX: usize = 256;
+pub(crate) const UNANSWERED_REQUESTS_MAX: usize = 256;
 
 /// The state that outlives an individual connection.
 pub(crate) struct Connection {
@@ -72,7 +72,7 @@ pub(crate) struct Connection {
     /// Stream management state, including the unacknowledged stanzas.
     pub management: StreamManagement,
     /// The session's outgoing requests that await a response.
-    pub pending: PendingRequests,
+    pub pending_requests: PendingRequests,
     /// The last available presence that was broadcast. A new session broadcasts it again.
     pub presence: Option<Box<Envelope>>,
     /// The joined rooms.
@@ -114,7 +114,7 @@ impl Connection {
 
     fn end_session(&mut self) {
         self.session.send_replace(None);
-        self.pending = PendingRequests::default();
+        self.pending_requests = PendingRequests::default();
     }
 
     /// Retries until a connection succeeds. The `unresponsive` endpoint, which just timed out, is used only if all others fail.

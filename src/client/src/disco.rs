@@ -11,26 +11,26 @@ use vesta_xmpp::{Element, Envelope, Jid, ns};
 use crate::extension::lock;
 use crate::{Client, Error};
 
-const NODE: &str = "urn:vesta:client";
-const CACHED_MAX: usize = 1_000;
-const SERVICES_MAX: usize = 64;
+const CAPS_NODE: &str = "urn:vesta:client";
+const CACHED_CAPS_MAX: usize = 1_000;
+const QUERIED_SERVICES_MAX: usize = 64;
 
 #[derive(Default)]
 pub(crate) struct State {
     /// The client's own disco info and its capabilities hash. If `None`, the application answers disco requests itself.
     own_info: Option<(Info, String)>,
     /// The verified disco info of other clients, by capabilities hash.
-    cached: HashMap<String, Info>,
+    info_by_caps_hash: HashMap<String, Info>,
 }
 
 impl State {
     pub(crate) fn answer(&self, request: &Envelope) -> Option<Envelope> {
         let (info, hash) = self.own_info.as_ref()?;
         match request.payload_element().ok()??.attribute("node") {
-            Some(node) if node.starts_with(NODE) && !node.ends_with(hash) => {
+            Some(node) if node.starts_with(CAPS_NODE) && !node.ends_with(hash) => {
                 request.error(&Condition::ItemNotFound.into())
             }
-            Some(node) if !node.starts_with(NODE) => None,
+            Some(node) if !node.starts_with(CAPS_NODE) => None,
             node => Some(request.result(Some(&Info { node: node.map(Into::into), ..info.clone() }.to_element()))),
         }
     }
@@ -39,7 +39,7 @@ impl State {
         if let Some((_, hash)) =
             self.own_info.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
         {
-            presence.append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", NODE).with("ver", hash));
+            presence.append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash));
         }
     }
 
@@ -111,7 +111,7 @@ impl Client {
     pub async fn info(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
         Ok(Info::parse(
             &self
-                .fetch(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node))
+                .get_required_payload(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node))
                 .await?,
         )?)
     }
@@ -123,7 +123,7 @@ impl Client {
     pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
         Ok(Items::parse(
             &self
-                .fetch(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node))
+                .get_required_payload(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node))
                 .await?,
         )?
         .items)
@@ -141,7 +141,7 @@ impl Client {
             .into_iter()
             .filter(|it| it.node.is_none())
             .map(|it| it.jid)
-            .take(SERVICES_MAX);
+            .take(QUERIED_SERVICES_MAX);
         let queries = services
             .chain([server])
             .map(async |jid| Some((jid.clone(), self.info(jid, None).await.ok().filter(|it| it.has(feature))?)));
@@ -159,12 +159,12 @@ impl Client {
         );
         let caps = element.child(ns::CAPS, "c").and_then(|it| it.attribute("node").zip(it.attribute("ver")));
         let Some((node, hash)) = caps else { return self.info(from, None).await };
-        if let Some(info) = lock(&self.registry.discovery).cached.get(hash) {
+        if let Some(info) = lock(&self.registry.discovery).info_by_caps_hash.get(hash) {
             return Ok(info.clone());
         }
         let info = self.info(from, Some(&format!("{node}#{hash}"))).await?;
-        let cached = &mut lock(&self.registry.discovery).cached;
-        if cached.len() < CACHED_MAX && verification_hash(&info) == hash {
+        let cached = &mut lock(&self.registry.discovery).info_by_caps_hash;
+        if cached.len() < CACHED_CAPS_MAX && verification_hash(&info) == hash {
             cached.insert(hash.into(), info.clone());
         }
         Ok(info)

@@ -13,7 +13,7 @@ const ENDPOINTS_MAX: usize = 16;
 
 /// An SRV record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Record {
+struct SrvRecord {
     priority: u16,
     weight: u16,
     endpoint: Endpoint,
@@ -38,8 +38,8 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     let resolver = TokioResolver::builder_tokio().and_then(|builder| builder.build());
     let resolver = resolver.map_err(|error| failed(error.to_string()))?;
     let (direct, starttls) = tokio::join!(
-        look_up(&resolver, &domain, "_xmpps-client._tcp", Security::DirectTls),
-        look_up(&resolver, &domain, "_xmpp-client._tcp", Security::StartTls),
+        look_up_srv(&resolver, &domain, "_xmpps-client._tcp", Security::DirectTls),
+        look_up_srv(&resolver, &domain, "_xmpp-client._tcp", Security::StartTls),
     );
     let mut records = direct;
     records.extend(starttls);
@@ -77,7 +77,7 @@ pub(crate) fn ascii_domain(domain: &str) -> Result<String, Error> {
 }
 
 /// Looks up SRV records. A failed lookup counts as no records, so the caller falls back to the domain itself.
-async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security: Security) -> Vec<Record> {
+async fn look_up_srv(resolver: &TokioResolver, domain: &str, service: &str, security: Security) -> Vec<SrvRecord> {
     // The final dot bypasses the system's search list.
     let answer = match resolver.srv_lookup(format!("{service}.{domain}.")).await {
         Ok(answer) => answer,
@@ -87,7 +87,7 @@ async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security
         }
     };
     let records = answer.answers().iter().filter_map(|record| match &record.data {
-        RData::SRV(srv) => Some(Record {
+        RData::SRV(srv) => Some(SrvRecord {
             priority: srv.priority,
             weight: srv.weight,
             endpoint: Endpoint {
@@ -102,7 +102,7 @@ async fn look_up(resolver: &TokioResolver, domain: &str, service: &str, security
 }
 
 /// Orders records as in RFC 2782: by priority, then randomly by weight. Records with weight 0 come last within their priority.
-fn order_records(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
+fn order_records(mut records: Vec<SrvRecord>, random: &mut dyn FnMut() -> u64) -> Vec<Endpoint> {
     let mut endpoints = Vec::with_capacity(records.len());
     while let Some(priority) = records.iter().map(|record| record.priority).min() {
         let (mut same_priority, rest): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| it.priority == priority);
@@ -115,7 +115,7 @@ fn order_records(mut records: Vec<Record>, random: &mut dyn FnMut() -> u64) -> V
     endpoints
 }
 
-fn pick_by_weight(records: &[Record], random: u64) -> usize {
+fn pick_by_weight(records: &[SrvRecord], random: u64) -> usize {
     let total_weight: u64 = records.iter().map(|record| u64::from(record.weight)).sum();
     if total_weight == 0 {
         return 0;
@@ -134,26 +134,26 @@ fn pick_by_weight(records: &[Record], random: u64) -> usize {
 mod tests {
     use super::*;
 
-    fn record(priority: u16, weight: u16, host: &str) -> Record {
-        Record { priority, weight, endpoint: Endpoint { host: host.into(), port: 5222, security: Security::StartTls } }
+    fn record(priority: u16, weight: u16, host: &str) -> SrvRecord {
+        SrvRecord { priority, weight, endpoint: Endpoint { host: host.into(), port: 5222, security: Security::StartTls } }
     }
 
-    fn hosts(records: Vec<Record>, random: u64) -> Vec<String> {
+    fn ordered_hosts(records: Vec<SrvRecord>, random: u64) -> Vec<String> {
         order_records(records, &mut || random).into_iter().map(|endpoint| endpoint.host).collect()
     }
 
     #[test]
     fn targets_are_tried_by_priority() {
-        assert_eq!(hosts(vec![record(2, 0, "c"), record(1, 0, "b"), record(0, 9, "a")], 0), ["a", "b", "c"]);
+        assert_eq!(ordered_hosts(vec![record(2, 0, "c"), record(1, 0, "b"), record(0, 9, "a")], 0), ["a", "b", "c"]);
     }
 
     #[test]
     fn equal_priority_srv_records_are_picked_randomly_by_weight() {
         let same_priority = || vec![record(1, 0, "none"), record(1, 10, "light"), record(1, 90, "heavy")];
-        assert_eq!(hosts(same_priority(), 9)[0], "light");
-        assert_eq!(hosts(same_priority(), 10)[0], "heavy");
-        assert_eq!(hosts(same_priority(), 99)[0], "heavy");
-        assert_eq!(hosts(same_priority(), 0).last().map(String::as_str), Some("none"));
+        assert_eq!(ordered_hosts(same_priority(), 9)[0], "light");
+        assert_eq!(ordered_hosts(same_priority(), 10)[0], "heavy");
+        assert_eq!(ordered_hosts(same_priority(), 99)[0], "heavy");
+        assert_eq!(ordered_hosts(same_priority(), 0).last().map(String::as_str), Some("none"));
     }
 
     #[test]

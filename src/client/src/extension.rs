@@ -41,10 +41,10 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 use crate::{Client, Error, IqRequest};
 
 /// The client stops reading from the connection when one subscription has this many unread items.
-pub(crate) const QUEUED_MAX: usize = 1_024;
-/// The limit that applies instead of [`QUEUED_MAX`] while a response is pending. The response may arrive after further items,
+pub(crate) const UNREAD_ITEMS_MAX: usize = 1_024;
+/// The limit that applies instead of [`UNREAD_ITEMS_MAX`] while a response is pending. The response may arrive after further items,
 /// and the task that awaits it may be the one that reads the subscription, so the lower limit could deadlock.
-pub(crate) const QUEUED_AWAITING_MAX: usize = 16 * 1024;
+pub(crate) const UNREAD_WHILE_AWAITING_IQ_MAX: usize = 16 * 1024;
 /// The maximum number of requests that one handler processes concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
 
@@ -82,7 +82,7 @@ enum Callback {
 pub(crate) struct Registry {
     state: Mutex<State>,
     /// Notified when a full subscription has been read or dropped.
-    pub(crate) drained: Notify,
+    pub(crate) subscription_drained: Notify,
     pub(crate) discovery: Mutex<crate::disco::State>,
 }
 
@@ -156,7 +156,7 @@ impl Drop for Registration {
         // A callback may own registrations, so drop it only after releasing the lock.
         drop(state);
         drop(before);
-        self.0.drained.notify_one();
+        self.0.subscription_drained.notify_one();
     }
 }
 
@@ -166,7 +166,7 @@ impl Drop for Registration {
 /// client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).
 pub struct Subscription<T> {
     items: mpsc::Receiver<T>,
-    missed: Arc<AtomicU64>,
+    missed_count: Arc<AtomicU64>,
     registry: Arc<Registry>,
     _registrations: Vec<Registration>,
 }
@@ -205,8 +205,8 @@ impl<T: Send + 'static> Subscription<T> {
         intercept: Option<impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static>,
     ) -> Self {
         // The channel has spare capacity, because one stanza can yield several items.
-        let ((sender, items), missed) = (mpsc::channel(2 * QUEUED_AWAITING_MAX), Arc::<AtomicU64>::default());
-        let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed.clone()));
+        let ((sender, items), missed_count) = (mpsc::channel(2 * UNREAD_WHILE_AWAITING_IQ_MAX), Arc::<AtomicU64>::default());
+        let [first, second] = [(); 2].map(|()| SubscriptionSender(sender.clone(), missed_count.clone()));
         let observe =
             observe.map(|observe| Callback::Observe(Arc::new(move |stanza, is_own| observe(stanza, is_own, &first))));
         let intercept =
@@ -215,7 +215,7 @@ impl<T: Send + 'static> Subscription<T> {
         let callbacks = observe.into_iter().chain(intercept).chain([unread]);
         Self {
             items,
-            missed,
+            missed_count,
             registry: client.registry.clone(),
             _registrations: callbacks.map(|it| client.registry.add(it)).collect(),
         }
@@ -244,15 +244,15 @@ impl<T> Subscription<T> {
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Option<T>> {
         let item = self.items.poll_recv(context);
-        if self.items.len() + 1 >= QUEUED_MAX {
-            self.registry.drained.notify_one();
+        if self.items.len() + 1 >= UNREAD_ITEMS_MAX {
+            self.registry.subscription_drained.notify_one();
         }
         item
     }
 
     /// How many items were lost because too many were unread. That can only happen while the client closes.
     pub fn missed(&self) -> u64 {
-        self.missed.load(Ordering::Relaxed)
+        self.missed_count.load(Ordering::Relaxed)
     }
 }
 
@@ -334,7 +334,7 @@ impl Client {
     }
 
     /// As [`Client::get`], for a result that must have a payload.
-    pub(crate) async fn fetch(&self, to: Option<Jid>, payload: &Element) -> Result<Element, Error> {
+    pub(crate) async fn get_required_payload(&self, to: Option<Jid>, payload: &Element) -> Result<Element, Error> {
         self.get(to, payload).await?.ok_or_else(|| Error::Malformed("the result is empty".into()))
     }
 }

@@ -69,7 +69,7 @@ impl Session {
         Some(session)
     }
 
-    fn element(&self, action: &str, children: impl IntoIterator<Item = Element>) -> Element {
+    fn action_element(&self, action: &str, children: impl IntoIterator<Item = Element>) -> Element {
         let role =
             [("session-initiate", "initiator"), ("session-accept", "responder")].into_iter().find(|it| it.0 == action);
         let jingle =
@@ -85,7 +85,7 @@ impl Session {
         if action == "session-initiate" || action == "session-accept" {
             self.drop_reason = Some("cancel");
         }
-        self.client.set(Some(self.peer.clone()), &self.element(action, children)).await.map(drop)
+        self.client.set(Some(self.peer.clone()), &self.action_element(action, children)).await.map(drop)
     }
 
     /// Waits for the peer's next action. Cancel safe.
@@ -99,7 +99,7 @@ impl Session {
 
     fn terminate_iq(&self, reason: &str) -> Envelope {
         let jingle = self
-            .element("session-terminate", [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))]);
+            .action_element("session-terminate", [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))]);
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
     }
 

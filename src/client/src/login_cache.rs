@@ -18,7 +18,7 @@ use crate::{Error, tls};
 /// not share these settings, so assign a shared cache to the configuration before you set them.
 #[derive(Clone, Debug, Default)]
 pub struct LoginCache {
-    cached: Arc<Mutex<Cached>>,
+    cached: Arc<Mutex<CacheEntries>>,
     pub(crate) login: crate::login::LoginSettings,
     pub(crate) transport: crate::transport::Settings,
 }
@@ -28,36 +28,36 @@ impl std::panic::UnwindSafe for LoginCache {}
 impl std::panic::RefUnwindSafe for LoginCache {}
 
 #[derive(Debug, Default)]
-struct Cached {
+struct CacheEntries {
     /// The password as typed, and its salted form.
-    salted: Option<(Secret, Salted)>,
+    salted_password: Option<(Secret, Salted)>,
     /// The TLS configurations for STARTTLS and direct TLS, each with the trust setting that it was built from.
-    tls: [Option<(Trust, Arc<ClientConfig>)>; 2],
+    tls_configs: [Option<(Trust, Arc<ClientConfig>)>; 2],
 }
 
 impl LoginCache {
-    fn lock(&self) -> MutexGuard<'_, Cached> {
+    fn lock(&self) -> MutexGuard<'_, CacheEntries> {
         self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the cached salted form of this password.
     pub(crate) fn salted_password(&self, password: &Secret) -> Option<Salted> {
         let cached = self.lock();
-        let (cached_password, salted) = cached.salted.as_ref()?;
-        cached_password.matches(password.expose()).then(|| salted.clone())
+        let (cached_password, salted_password) = cached.salted_password.as_ref()?;
+        cached_password.matches(password.expose()).then(|| salted_password.clone())
     }
 
     /// Caches the salted form of a password that the server has accepted.
-    pub(crate) fn cache_salted_password(&self, password: &Secret, salted: Option<&Salted>) {
-        if let Some(salted) = salted {
-            self.lock().salted = Some((password.clone(), salted.clone()));
+    pub(crate) fn cache_salted_password(&self, password: &Secret, salted_password: Option<&Salted>) {
+        if let Some(salted_password) = salted_password {
+            self.lock().salted_password = Some((password.clone(), salted_password.clone()));
         }
     }
 
     /// Returns the TLS configuration for `trust`, building it if it is not cached. `direct` is as in [`tls::client_config`].
     pub(crate) fn tls_config(&self, trust: &Trust, direct: bool) -> Result<Arc<ClientConfig>, Error> {
         let mut cached = self.lock();
-        let slot = &mut cached.tls[usize::from(direct)];
+        let slot = &mut cached.tls_configs[usize::from(direct)];
         if let Some((_, settings)) = slot.as_ref().filter(|(cached_trust, _)| cached_trust == trust) {
             return Ok(settings.clone());
         }

@@ -78,16 +78,16 @@ pub(crate) struct StreamManagement {
     state: State,
     counters: Counters,
     /// The number of stanzas received since stream management was enabled.
-    received: u64,
+    received_count: u64,
     /// The number of stanzas sent since `<enable/>`.
-    sent: u64,
+    sent_count: u64,
     /// The sent stanzas that are not acknowledged yet, oldest first.
     unacknowledged: VecDeque<Envelope>,
     /// The total size of `unacknowledged`.
     unacknowledged_bytes: usize,
     /// Whether an `<r/>` is not answered yet.
     is_ack_pending: bool,
-    /// The value of `sent` at the last ack request.
+    /// The value of `sent_count` at the last ack request.
     sent_at_last_request: u64,
     /// The server's preferred address for resumption.
     location: Option<String>,
@@ -113,8 +113,8 @@ impl StreamManagement {
             policy,
             state: State::Unmanaged,
             counters: Counters::new(0, 0),
-            received: 0,
-            sent: 0,
+            received_count: 0,
+            sent_count: 0,
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
             is_ack_pending: false,
@@ -131,7 +131,7 @@ impl StreamManagement {
             Input::NotResumed(failed) => self.on_resume_failed(&failed),
             Input::Send(stanza) => self.send(stanza),
             Input::Received => {
-                self.received += u64::from(self.is_managed());
+                self.received_count += u64::from(self.is_managed());
                 Vec::new()
             }
             Input::ServerNotice(notice) => self.on_notice(notice),
@@ -153,7 +153,7 @@ impl StreamManagement {
     pub(crate) fn resumption(&self) -> Option<Resumption> {
         match &self.state {
             State::Managed { id: Some(id) } => {
-                Some(Resumption { previous: id.clone(), handled: self.counters.handled(self.received) })
+                Some(Resumption { previous: id.clone(), handled: self.counters.handled(self.received_count) })
             }
             _ => None,
         }
@@ -238,11 +238,11 @@ impl StreamManagement {
         if self.state == State::Unmanaged {
             return vec![Output::Send(stanza)];
         }
-        self.sent += 1;
+        self.sent_count += 1;
         self.unacknowledged_bytes += stanza.weight();
         self.unacknowledged.push_back(stanza.clone());
         let mut outputs = vec![Output::Send(stanza)];
-        if self.sent - self.sent_at_last_request >= ACK_REQUEST_INTERVAL {
+        if self.sent_count - self.sent_at_last_request >= ACK_REQUEST_INTERVAL {
             outputs.extend(self.request_ack_if_due());
         }
         outputs
@@ -273,12 +273,12 @@ impl StreamManagement {
     }
 
     fn acknowledge(&mut self, handled: u32) -> Vec<Output> {
-        if let Err(error) = self.counters.acknowledge(handled, self.sent) {
+        if let Err(error) = self.counters.acknowledge(handled, self.sent_count) {
             // A session with a wrong count cannot be continued or resumed.
             self.state = State::Unmanaged;
             return vec![Output::Fail(error)];
         }
-        let unacked_count = self.sent - self.counters.acknowledged();
+        let unacked_count = self.sent_count - self.counters.acknowledged();
         let mut outputs = Vec::new();
         while self.unacknowledged.len() as u64 > unacked_count {
             let Some(stanza) = self.unacknowledged.pop_front() else { break };
@@ -290,18 +290,18 @@ impl StreamManagement {
 
     /// Requests an ack, unless a request is outstanding or nothing was sent since the last one.
     fn request_ack_if_due(&mut self) -> Option<Output> {
-        let is_due = self.is_managed() && !self.is_ack_pending && self.sent > self.sent_at_last_request;
+        let is_due = self.is_managed() && !self.is_ack_pending && self.sent_count > self.sent_at_last_request;
         is_due.then(|| self.request_ack())
     }
 
     fn request_ack(&mut self) -> Output {
         self.is_ack_pending = true;
-        self.sent_at_last_request = self.sent;
+        self.sent_at_last_request = self.sent_count;
         Output::Write(Command::Request.to_element())
     }
 
     fn ack(&self) -> Output {
-        Output::Write(Command::Answer { handled: self.counters.handled(self.received) }.to_element())
+        Output::Write(Command::Answer { handled: self.counters.handled(self.received_count) }.to_element())
     }
 }
 

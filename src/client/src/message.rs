@@ -23,7 +23,7 @@ const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
 const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// The namespace of the element that marks a message as a bot's automatic reply.
 const AUTOMATIC_NAMESPACE: &str = "urn:vesta:automatic";
-const OOB: &str = "jabber:x:oob";
+const OOB_NAMESPACE: &str = "jabber:x:oob";
 
 /// The disco features of the message extensions in this module, for [`Client::advertise`].
 pub const FEATURES: [&str; 6] =
@@ -140,7 +140,7 @@ pub fn attachment(kind: MessageType, to: impl Into<Jid>, url: &str) -> Envelope 
         kind,
         to.into(),
         Some(url),
-        [Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(url))],
+        [Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(url))],
     )
 }
 
@@ -177,7 +177,7 @@ impl Message {
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
-            attachment: element.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
+            attachment: element.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text),
             delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
             is_automatic: element.child(AUTOMATIC_NAMESPACE, "automatic").is_some(),
             stanza: stanza.clone(),

@@ -110,7 +110,7 @@ fn options_form(form_type: &str, options: &[(&str, &str)]) -> Element {
 }
 
 impl Node {
-    fn operation(&self, namespace: &str, name: &str) -> Element {
+    fn build_operation(&self, namespace: &str, name: &str) -> Element {
         Element::new(namespace, name).with("node", &self.name)
     }
 
@@ -138,12 +138,12 @@ impl Node {
     pub async fn create(&self, options: &[(&str, &str)]) -> Result<(), Error> {
         let configure = (!options.is_empty())
             .then(|| Element::new(ns::PUBSUB, "configure").with_child(options_form("node_config", options)));
-        self.send_iq(IqType::Set, self.operation(ns::PUBSUB, "create"), configure).await.map(drop)
+        self.send_iq(IqType::Set, self.build_operation(ns::PUBSUB, "create"), configure).await.map(drop)
     }
 
     /// The node's configuration form.
     pub async fn configuration(&self) -> Result<Form, Error> {
-        let configure = self.send_iq(IqType::Get, self.operation(ns::PUBSUB_OWNER, "configure"), None).await?;
+        let configure = self.send_iq(IqType::Get, self.build_operation(ns::PUBSUB_OWNER, "configure"), None).await?;
         Ok(Form::parse(
             configure
                 .as_ref()
@@ -154,7 +154,7 @@ impl Node {
 
     /// Changes options of the node's configuration.
     pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
-        self.send_set(self.operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options)))
+        self.send_set(self.build_operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options)))
             .await
     }
 
@@ -171,7 +171,7 @@ impl Node {
         options: &[(&str, &str)],
     ) -> Result<String, Error> {
         let publish = self
-            .operation(ns::PUBSUB, "publish")
+            .build_operation(ns::PUBSUB, "publish")
             .with_child(Element::new(ns::PUBSUB, "item").with_optional("id", id).with_child(payload));
         let options = (!options.is_empty())
             .then(|| Element::new(ns::PUBSUB, "publish-options").with_child(options_form("publish-options", options)));
@@ -186,7 +186,7 @@ impl Node {
     /// Fetches all items, or only the `newest` ones.
     pub async fn items(&self, newest: Option<u32>) -> Result<Vec<Item>, Error> {
         self.fetch_items(
-            self.operation(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string())),
+            self.build_operation(ns::PUBSUB, "items").with_optional("max_items", newest.map(|it| it.to_string())),
         )
         .await
     }
@@ -195,7 +195,7 @@ impl Node {
     pub async fn item(&self, id: &str) -> Result<Option<Item>, Error> {
         Ok(self
             .fetch_items(
-                self.operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
+                self.build_operation(ns::PUBSUB, "items").with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
             )
             .await?
             .pop())
@@ -204,7 +204,7 @@ impl Node {
     /// Removes an item, and notifies the subscribers.
     pub async fn retract(&self, id: &str) -> Result<(), Error> {
         self.send_set(
-            self.operation(ns::PUBSUB, "retract")
+            self.build_operation(ns::PUBSUB, "retract")
                 .with("notify", "true")
                 .with_child(Element::new(ns::PUBSUB, "item").with("id", id)),
         )
@@ -216,7 +216,7 @@ impl Node {
         let answer = self
             .send_iq(
                 IqType::Set,
-                self.operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()),
+                self.build_operation(ns::PUBSUB, "subscribe").with("jid", self.client.own_jid()?.bare_str()),
                 None,
             )
             .await?;
@@ -225,7 +225,7 @@ impl Node {
 
     /// Ends the account's subscription.
     pub async fn unsubscribe(&self) -> Result<(), Error> {
-        self.send_set(self.operation(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
+        self.send_set(self.build_operation(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
     }
 
     /// Makes an account an `owner`, `publisher`, `member` or `outcast`, or `none` of them.
@@ -233,16 +233,16 @@ impl Node {
         let entry = Element::new(ns::PUBSUB_OWNER, "affiliation")
             .with("jid", account.as_str())
             .with("affiliation", affiliation);
-        self.send_set(self.operation(ns::PUBSUB_OWNER, "affiliations").with_child(entry)).await
+        self.send_set(self.build_operation(ns::PUBSUB_OWNER, "affiliations").with_child(entry)).await
     }
 
     /// Removes all items.
     pub async fn purge(&self) -> Result<(), Error> {
-        self.send_set(self.operation(ns::PUBSUB_OWNER, "purge")).await
+        self.send_set(self.build_operation(ns::PUBSUB_OWNER, "purge")).await
     }
 
     /// Deletes the node.
     pub async fn delete(&self) -> Result<(), Error> {
-        self.send_set(self.operation(ns::PUBSUB_OWNER, "delete")).await
+        self.send_set(self.build_operation(ns::PUBSUB_OWNER, "delete")).await
     }
 }

@@ -18,7 +18,7 @@ impl Client {
     /// As [`Client::get`].
     pub async fn search_form(&self, service: &Jid) -> Result<Option<Form>, Error> {
         Ok(self
-            .fetch(Some(service.clone()), &Element::new(NAMESPACE, "query"))
+            .get_required_payload(Some(service.clone()), &Element::new(NAMESPACE, "query"))
             .await?
             .child(ns::DATA_FORMS, "x")
             .map(Form::parse)

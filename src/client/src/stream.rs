@@ -31,7 +31,7 @@ use crate::tls::{self, TlsInfo};
 use crate::{Error, random};
 
 /// The initial size of the read buffer, which grows while an item is incomplete.
-const READ_BYTES: usize = 4096;
+const READ_BUFFER_BYTES: usize = 4096;
 
 /// A byte stream that can carry an XML stream.
 pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -411,7 +411,7 @@ impl Stream {
     /// Splits the stream into halves that can read and write concurrently.
     pub(crate) fn split(self) -> (Reader, Writer) {
         let (read, write) = tokio::io::split(self.transport);
-        (Reader { half: read, input: self.input }, Writer { half: write, buffer: BytesMut::new(), flushed: true })
+        (Reader { half: read, input: self.input }, Writer { half: write, buffer: BytesMut::new(), is_flushed: true })
     }
 }
 
@@ -443,7 +443,7 @@ impl Input {
     }
 
     async fn fill(&mut self, transport: &mut (impl AsyncRead + Unpin)) -> Result<usize, Error> {
-        self.buffer.reserve(READ_BYTES);
+        self.buffer.reserve(READ_BUFFER_BYTES);
         Ok(transport.read_buf(&mut self.buffer).await?)
     }
 }
@@ -470,7 +470,7 @@ impl Reader {
 pub(crate) struct Writer {
     half: WriteHalf<Box<dyn Transport>>,
     buffer: BytesMut,
-    flushed: bool,
+    is_flushed: bool,
 }
 
 /// The size of the output buffer at which no more stanzas are accepted.
@@ -480,7 +480,7 @@ impl Writer {
     /// Appends bytes to the output buffer.
     pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
-        self.flushed = false;
+        self.is_flushed = false;
     }
 
     /// Appends a stanza to the output buffer.
@@ -502,14 +502,14 @@ impl Writer {
 
     /// Whether all output is written and flushed.
     pub(crate) fn is_flushed(&self) -> bool {
-        self.flushed
+        self.is_flushed
     }
 
     /// Writes part of the output buffer, or flushes if it is empty. Cancel safe.
     pub(crate) async fn write(&mut self) -> Result<(), Error> {
         if self.buffer.is_empty() {
             self.half.flush().await?;
-            self.flushed = true;
+            self.is_flushed = true;
         } else {
             self.half.write_buf(&mut self.buffer).await?;
         }

@@ -13,12 +13,12 @@ use crate::{Client, Error, IqRequest, random};
 
 const FEATURES: [&str; 8] = [
     JINGLE,
-    sdp::RTP,
+    sdp::RTP_NS,
     "urn:xmpp:jingle:apps:rtp:audio",
     "urn:xmpp:jingle:apps:rtp:video",
-    sdp::ICE,
-    sdp::DTLS,
-    sdp::GROUPING,
+    sdp::ICE_UDP_NS,
+    sdp::DTLS_NS,
+    sdp::GROUPING_NS,
     ns::JINGLE_MESSAGE,
 ];
 
@@ -68,7 +68,7 @@ pub struct Call {
     session: Session,
     is_initiator: bool,
     /// The local offer or answer, whose ICE credentials are sent with each candidate.
-    local: Vec<Element>,
+    local_description: Vec<Element>,
     events: std::collections::VecDeque<CallEvent>,
 }
 
@@ -141,11 +141,11 @@ impl Client {
             }
         };
         let intercept = move |request: IqRequest, subscription: &SubscriptionSender<Incoming>| {
-            let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP) else { return Some(request) };
+            let Some(jingle) = jingle::parse_session_initiate(&request, sdp::RTP_NS) else { return Some(request) };
             let mut session = Session::from_initiate(&offer_client, request, &jingle)?;
             match sdp::from_jingle(&jingle, true) {
                 Ok(offer) => subscription.push(Incoming::Offered(
-                    Call { session, is_initiator: false, local: Vec::new(), events: Default::default() },
+                    Call { session, is_initiator: false, local_description: Vec::new(), events: Default::default() },
                     offer,
                 )),
                 Err(_) => session.drop_reason = Some("failed-application"),
@@ -161,7 +161,7 @@ impl Client {
     /// # Errors
     /// The offer is invalid, or as [`Client::set`].
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
-        let (id, local) = (random::id(), sdp::to_jingle(offer, true)?);
+        let (id, local_description) = (random::id(), sdp::to_jingle(offer, true)?);
         let (call_id, account) = (id.clone(), callee.clone());
         let mut answers = Subscription::observing(self, move |stanza, subscription| {
             let is_answer = |(from, it): &(Jid, Element)| {
@@ -171,18 +171,18 @@ impl Client {
             };
             parse_call_message(stanza).filter(is_answer).into_iter().for_each(|it| subscription.push(it));
         });
-        let media = local.iter().filter_map(|it| it.child(sdp::RTP, "description")?.attribute("media"));
+        let media = local_description.iter().filter_map(|it| it.child(sdp::RTP_NS, "description")?.attribute("media"));
         self.send(call_message(
             callee.clone().into(),
             "propose",
             &id,
-            media.map(|it| Element::new(sdp::RTP, "description").with("media", it)),
+            media.map(|it| Element::new(sdp::RTP_NS, "description").with("media", it)),
         ))
         .await?;
         let mut retract_guard = RetractGuard(self, Some(call_message(callee.clone().into(), "retract", &id, None)));
         let (device, answer) = answers.next().await.ok_or(Error::Closed)?;
         retract_guard.1 = None;
-        if answer.name() == "reject" { Ok(None) } else { self.initiate(device, &id, local).await.map(Some) }
+        if answer.name() == "reject" { Ok(None) } else { self.initiate(device, &id, local_description).await.map(Some) }
     }
 
     /// Sends an SDP offer to one device, without ringing the others.
@@ -193,10 +193,10 @@ impl Client {
         self.initiate(device.into(), &random::id(), sdp::to_jingle(offer, true)?).await
     }
 
-    async fn initiate(&self, device: Jid, id: &str, local: Vec<Element>) -> Result<Call, Error> {
+    async fn initiate(&self, device: Jid, id: &str, local_description: Vec<Element>) -> Result<Call, Error> {
         let mut session = Session::new(self, device, id);
-        session.send("session-initiate", local.clone()).await?;
-        Ok(Call { session, is_initiator: true, local, events: Default::default() })
+        session.send("session-initiate", local_description.clone()).await?;
+        Ok(Call { session, is_initiator: true, local_description, events: Default::default() })
     }
 }
 
@@ -216,8 +216,8 @@ impl Call {
     /// # Errors
     /// The answer is invalid, or as [`Client::set`].
     pub async fn answer(&mut self, answer: &str) -> Result<(), Error> {
-        self.local = sdp::to_jingle(answer, self.is_initiator)?;
-        self.session.send("session-accept", self.local.clone()).await
+        self.local_description = sdp::to_jingle(answer, self.is_initiator)?;
+        self.session.send("session-accept", self.local_description.clone()).await
     }
 
     /// Sends an ICE candidate that was not in the offer or answer. TCP candidates are skipped, because XEP-0176 supports only UDP.
@@ -226,10 +226,10 @@ impl Call {
     /// No local media section has this `mid`, or as [`Client::set`].
     pub async fn add_candidate(&mut self, mid: &str, candidate: &str) -> Result<(), Error> {
         let transport = self
-            .local
+            .local_description
             .iter()
             .find(|it| it.attribute("name") == Some(mid))
-            .and_then(|it| it.child(sdp::ICE, "transport"));
+            .and_then(|it| it.child(sdp::ICE_UDP_NS, "transport"));
         let local_transport =
             transport.ok_or_else(|| Error::Malformed(format!("the local SDP has no section {mid:?}")))?;
         let Some(candidate) =
@@ -237,7 +237,7 @@ impl Call {
         else {
             return Ok(());
         };
-        let transport = Element::new(sdp::ICE, "transport")
+        let transport = Element::new(sdp::ICE_UDP_NS, "transport")
             .with_optional("ufrag", local_transport.attribute("ufrag"))
             .with_optional("pwd", local_transport.attribute("pwd"));
         let content = Element::new(JINGLE, "content")
@@ -267,7 +267,7 @@ impl Call {
                     for content in jingle::contents(&jingle) {
                         let mid = content.attribute("name").unwrap_or_default();
                         let candidates = content
-                            .child(sdp::ICE, "transport")
+                            .child(sdp::ICE_UDP_NS, "transport")
                             .into_iter()
                             .flat_map(Element::children)
                             .filter_map(sdp::candidate_to_sdp);

@@ -5,16 +5,16 @@ use vesta_xmpp::Element;
 use crate::jingle::{JINGLE, contents};
 use crate::{Error, random};
 
-pub(super) const RTP: &str = "urn:xmpp:jingle:apps:rtp:1";
-pub(super) const ICE: &str = "urn:xmpp:jingle:transports:ice-udp:1";
-pub(super) const DTLS: &str = "urn:xmpp:jingle:apps:dtls:0";
-pub(super) const GROUPING: &str = "urn:xmpp:jingle:apps:grouping:0";
-const FEEDBACK: &str = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
-const HEADER_EXTENSION: &str = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
-const SOURCES: &str = "urn:xmpp:jingle:apps:rtp:ssma:0";
+pub(super) const RTP_NS: &str = "urn:xmpp:jingle:apps:rtp:1";
+pub(super) const ICE_UDP_NS: &str = "urn:xmpp:jingle:transports:ice-udp:1";
+pub(super) const DTLS_NS: &str = "urn:xmpp:jingle:apps:dtls:0";
+pub(super) const GROUPING_NS: &str = "urn:xmpp:jingle:apps:grouping:0";
+const RTCP_FEEDBACK_NS: &str = "urn:xmpp:jingle:apps:rtp:rtcp-fb:0";
+const HEADER_EXTENSION_NS: &str = "urn:xmpp:jingle:apps:rtp:rtp-hdrext:0";
+const SOURCE_ATTRIBUTES_NS: &str = "urn:xmpp:jingle:apps:rtp:ssma:0";
 
 /// Maps each SDP direction to Jingle's `senders` value: first for an SDP written by the initiator, then for one by the responder.
-const DIRECTIONS: [(&str, [&str; 2]); 4] = [
+const SENDERS_BY_DIRECTION: [(&str, [&str; 2]); 4] = [
     ("sendrecv", ["both"; 2]),
     ("sendonly", ["initiator", "responder"]),
     ("recvonly", ["responder", "initiator"]),
@@ -26,7 +26,7 @@ struct Section<'a>(Vec<&'a str>);
 
 impl<'a> Section<'a> {
     /// All values of the attribute `name`. A flag attribute has an empty value.
-    fn values(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
+    fn attribute_values(&self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter_map(move |line| {
             let rest = line.strip_prefix("a=")?.strip_prefix(name)?;
             if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
@@ -34,8 +34,8 @@ impl<'a> Section<'a> {
     }
 
     /// The values of the attribute `name` whose first word is `first`, without that word.
-    fn values_for(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
-        self.values(name).map(split_first_word).filter(move |it| it.0 == first).map(|it| it.1)
+    fn attribute_values_for(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
+        self.attribute_values(name).map(split_first_word).filter(move |it| it.0 == first).map(|it| it.1)
     }
 }
 
@@ -43,13 +43,13 @@ fn split_first_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
 }
 
-fn invalid(problem: &str) -> Error {
+fn invalid_sdp_error(problem: &str) -> Error {
     Error::Malformed(format!("the session description {problem}"))
 }
 
 fn feedback_to_jingle(value: &str) -> Element {
     let (kind, subtype) = split_first_word(value);
-    Element::new(FEEDBACK, "rtcp-fb")
+    Element::new(RTCP_FEEDBACK_NS, "rtcp-fb")
         .with("type", kind)
         .with_optional("subtype", Some(subtype).filter(|it| !it.is_empty()))
 }
@@ -59,49 +59,49 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
     let kind = words
         .next()
         .filter(|it| ["audio", "video"].contains(it))
-        .ok_or_else(|| invalid("has media other than audio and video"))?;
-    let mut description = Element::new(RTP, "description").with("media", kind);
+        .ok_or_else(|| invalid_sdp_error("has media other than audio and video"))?;
+    let mut description = Element::new(RTP_NS, "description").with("media", kind);
     for id in words.skip(2) {
-        let mut payload = Element::new(RTP, "payload-type").with("id", id);
+        let mut payload = Element::new(RTP_NS, "payload-type").with("id", id);
         ["name", "clockrate", "channels"]
             .into_iter()
-            .zip(media.values_for("rtpmap", id).flat_map(|it| it.split('/')))
+            .zip(media.attribute_values_for("rtpmap", id).flat_map(|it| it.split('/')))
             .for_each(|(name, value)| payload.set(name, value));
         for parameter in
-            media.values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty())
+            media.attribute_values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty())
         {
             let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
-            payload.push(Element::new(RTP, "parameter").with("name", name).with("value", value));
+            payload.push(Element::new(RTP_NS, "parameter").with("name", name).with("value", value));
         }
-        description.push(payload.with_children(media.values_for("rtcp-fb", id).map(feedback_to_jingle)));
+        description.push(payload.with_children(media.attribute_values_for("rtcp-fb", id).map(feedback_to_jingle)));
     }
-    for (id, uri) in media.values("extmap").map(split_first_word) {
+    for (id, uri) in media.attribute_values("extmap").map(split_first_word) {
         description.push(
-            Element::new(HEADER_EXTENSION, "rtp-hdrext")
+            Element::new(HEADER_EXTENSION_NS, "rtp-hdrext")
                 .with("id", id.split('/').next().unwrap_or(id))
                 .with("uri", split_first_word(uri).0),
         );
     }
-    for (semantics, sources) in media.values("ssrc-group").map(split_first_word) {
-        let sources = sources.split(' ').map(|it| Element::new(SOURCES, "source").with("ssrc", it));
-        description.push(Element::new(SOURCES, "ssrc-group").with("semantics", semantics).with_children(sources));
+    for (semantics, sources) in media.attribute_values("ssrc-group").map(split_first_word) {
+        let sources = sources.split(' ').map(|it| Element::new(SOURCE_ATTRIBUTES_NS, "source").with("ssrc", it));
+        description.push(Element::new(SOURCE_ATTRIBUTES_NS, "ssrc-group").with("semantics", semantics).with_children(sources));
     }
-    let mut sources: Vec<_> = media.values("ssrc").map(|it| split_first_word(it).0).collect();
+    let mut sources: Vec<_> = media.attribute_values("ssrc").map(|it| split_first_word(it).0).collect();
     sources.dedup();
     for ssrc in sources {
         let parameter = |text: &str| {
             let (name, value) = text.split_once(':').map_or((text, None), |(name, value)| (name, Some(value)));
-            Element::new(SOURCES, "parameter").with("name", name).with_optional("value", value)
+            Element::new(SOURCE_ATTRIBUTES_NS, "parameter").with("name", name).with_optional("value", value)
         };
         description.push(
-            Element::new(SOURCES, "source")
+            Element::new(SOURCE_ATTRIBUTES_NS, "source")
                 .with("ssrc", ssrc)
-                .with_children(media.values_for("ssrc", ssrc).map(parameter)),
+                .with_children(media.attribute_values_for("ssrc", ssrc).map(parameter)),
         );
     }
     Ok(description
-        .with_children(media.values_for("rtcp-fb", "*").map(feedback_to_jingle))
-        .with_children(media.values("rtcp-mux").map(|_| Element::new(RTP, "rtcp-mux"))))
+        .with_children(media.attribute_values_for("rtcp-fb", "*").map(feedback_to_jingle))
+        .with_children(media.attribute_values("rtcp-mux").map(|_| Element::new(RTP_NS, "rtcp-mux"))))
 }
 
 /// Converts an SDP candidate to a `<candidate/>`. `value` is the text after `candidate:`. Returns `None` if it is malformed or not UDP.
@@ -121,7 +121,7 @@ pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
         ("type", kind),
     ];
     let candidate =
-        attributes.into_iter().fold(Element::new(ICE, "candidate"), |it, (name, value)| it.with(name, value));
+        attributes.into_iter().fold(Element::new(ICE_UDP_NS, "candidate"), |it, (name, value)| it.with(name, value));
     let candidate = candidate
         .with("id", &random::id()[..12])
         .with("generation", optional("generation").unwrap_or("0"))
@@ -135,21 +135,21 @@ pub(super) fn candidate_to_jingle(value: &str) -> Option<Element> {
 pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, Error> {
     let lines: Vec<_> = sdp.lines().map(str::trim).collect();
     let mut sections = lines.chunk_by(|_, next| !next.starts_with("m=")).map(|it| Section(it.to_vec()));
-    let (session, mut children) = (sections.next().ok_or_else(|| invalid("is empty"))?, Vec::new());
+    let (session, mut children) = (sections.next().ok_or_else(|| invalid_sdp_error("is empty"))?, Vec::new());
     for (number, media) in sections.enumerate() {
-        let value = |name| media.values(name).chain(session.values(name)).next();
+        let value = |name| media.attribute_values(name).chain(session.attribute_values(name)).next();
         let (hash, digest) =
-            value("fingerprint").map(split_first_word).ok_or_else(|| invalid("has no DTLS fingerprint"))?;
-        let fingerprint = Element::new(DTLS, "fingerprint")
+            value("fingerprint").map(split_first_word).ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
+        let fingerprint = Element::new(DTLS_NS, "fingerprint")
             .with("hash", hash)
             .with_optional("setup", value("setup"))
             .with_text(digest);
-        let transport = Element::new(ICE, "transport")
+        let transport = Element::new(ICE_UDP_NS, "transport")
             .with_optional("ufrag", value("ice-ufrag"))
             .with_optional("pwd", value("ice-pwd"));
         let transport =
-            transport.with_child(fingerprint).with_children(media.values("candidate").filter_map(candidate_to_jingle));
-        let senders = DIRECTIONS
+            transport.with_child(fingerprint).with_children(media.attribute_values("candidate").filter_map(candidate_to_jingle));
+        let senders = SENDERS_BY_DIRECTION
             .iter()
             .find(|(name, _)| value(name).is_some())
             .map(|(_, senders)| senders[usize::from(!is_initiator)]);
@@ -160,12 +160,12 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
             .push(content.with_optional("senders", senders).with_children([description_to_jingle(&media)?, transport]));
     }
     if children.is_empty() {
-        return Err(invalid("has no media"));
+        return Err(invalid_sdp_error("has no media"));
     }
-    let groups = session.values("group").map(split_first_word).map(|(semantics, names)| {
-        Element::new(GROUPING, "group")
+    let groups = session.attribute_values("group").map(split_first_word).map(|(semantics, names)| {
+        Element::new(GROUPING_NS, "group")
             .with("semantics", semantics)
-            .with_children(names.split_whitespace().map(|it| Element::new(GROUPING, "content").with("name", it)))
+            .with_children(names.split_whitespace().map(|it| Element::new(GROUPING_NS, "content").with("name", it)))
     });
     Ok(children.into_iter().chain(groups).collect())
 }
@@ -174,7 +174,7 @@ fn attribute_or_empty<'a>(element: &'a Element, name: &str) -> &'a str {
     element.attribute(name).unwrap_or_default()
 }
 
-fn children<'a>(element: &'a Element, name: &'a str) -> impl Iterator<Item = &'a Element> {
+fn children_named<'a>(element: &'a Element, name: &'a str) -> impl Iterator<Item = &'a Element> {
     element.children().filter(move |it| it.name() == name)
 }
 
@@ -200,7 +200,7 @@ pub(super) fn candidate_to_sdp(candidate: &Element) -> Option<String> {
 fn media_attributes(description: &Element) -> Vec<String> {
     let feedback =
         |id: &str, parent| {
-            Vec::from_iter(children(parent, "rtcp-fb").map(|it| {
+            Vec::from_iter(children_named(parent, "rtcp-fb").map(|it| {
                 format!("rtcp-fb:{id} {} {}", attribute_or_empty(it, "type"), attribute_or_empty(it, "subtype"))
             }))
         };
@@ -220,7 +220,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
                 lines.extend(child.attribute("name").map(|name| {
                     format!("rtpmap:{id} {name}/{}{channels}", child.attribute("clockrate").unwrap_or("8000"))
                 }));
-                let parameters = Vec::from_iter(children(child, "parameter").map(|it| pair(it, "=")));
+                let parameters = Vec::from_iter(children_named(child, "parameter").map(|it| pair(it, "=")));
                 lines.extend(
                     (!parameters.is_empty())
                         .then(|| format!("fmtp:{id} {}", parameters.join(";")))
@@ -235,7 +235,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
                 join_attribute(child.children(), "ssrc")
             )),
             "source" => lines.extend(
-                children(child, "parameter")
+                children_named(child, "parameter")
                     .map(|it| format!("ssrc:{} {}", attribute_or_empty(child, "ssrc"), pair(it, ":"))),
             ),
             "rtcp-mux" => lines.push("rtcp-mux".into()),
@@ -243,7 +243,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
         }
     }
     let msid =
-        children(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
+        children_named(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
     lines.extend(msid.map(|it| format!("msid:{}", attribute_or_empty(it, "value"))));
     lines
 }
@@ -252,23 +252,23 @@ fn media_attributes(description: &Element) -> Vec<String> {
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
     let mut lines =
         vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];
-    lines.extend(children(jingle, "group").map(|it| {
+    lines.extend(children_named(jingle, "group").map(|it| {
         format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute(it.children(), "name"))
     }));
     for content in contents(jingle) {
         let (description, transport) = content
-            .child(RTP, "description")
-            .zip(content.child(ICE, "transport"))
-            .ok_or_else(|| invalid("is not RTP over ICE"))?;
-        let fingerprint = transport.child(DTLS, "fingerprint").ok_or_else(|| invalid("has no DTLS fingerprint"))?;
-        let direction = DIRECTIONS
+            .child(RTP_NS, "description")
+            .zip(content.child(ICE_UDP_NS, "transport"))
+            .ok_or_else(|| invalid_sdp_error("is not RTP over ICE"))?;
+        let fingerprint = transport.child(DTLS_NS, "fingerprint").ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
+        let direction = SENDERS_BY_DIRECTION
             .iter()
             .find(|(_, senders)| senders[usize::from(!is_initiator)] == attribute_or_empty(content, "senders"))
             .map_or("sendrecv", |it| it.0);
         lines.push(format!(
             "m={} 9 UDP/TLS/RTP/SAVPF {}",
             attribute_or_empty(description, "media"),
-            join_attribute(children(description, "payload-type"), "id")
+            join_attribute(children_named(description, "payload-type"), "id")
         ));
         lines.push("c=IN IP4 0.0.0.0".into());
         let attributes = [
@@ -290,7 +290,7 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
         lines.extend(attributes.map(|it| format!("a={}", it.trim_end())));
     }
     match lines.iter().any(|line| line.contains(char::is_control)) {
-        true => Err(invalid("has a control character")),
+        true => Err(invalid_sdp_error("has a control character")),
         false => Ok(lines.join("\r\n") + "\r\n"),
     }
 }
@@ -324,7 +324,7 @@ fn offer_round_trips_and_line_injection_is_rejected() {
         "{sdp}"
     );
     assert!(
-        from_jingle(&jingle.with_child(Element::new(GROUPING, "group").with("semantics", "x\r\na=evil")), true)
+        from_jingle(&jingle.with_child(Element::new(GROUPING_NS, "group").with("semantics", "x\r\na=evil")), true)
             .is_err()
     );
 }

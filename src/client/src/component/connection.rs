@@ -12,14 +12,14 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, StanzaError, StanzaType, StreamError, escape_into, ns};
 
 use super::{Component, Message, Presence, Request, Response};
-use crate::connection::COMMANDS_MAX;
+use crate::connection::QUEUED_COMMANDS_MAX;
 use crate::pending::PendingRequests;
 use crate::{Config, Error, Stream, stanza};
 
-const REQUESTS_MAX: usize = 256;
+const CONCURRENT_REQUESTS_MAX: usize = 256;
 /// The connection is not read while this many messages and presence stanzas wait for their handler.
-const QUEUED_MAX: usize = 4_096;
-const KEEPALIVE: Duration = Duration::from_secs(60);
+const QUEUED_STANZAS_MAX: usize = 4_096;
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 
 fn fail_on_stream_end(item: Item) -> Result<Item, Error> {
     match item {
@@ -58,7 +58,7 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
     let own_jid = component.config.account.with_resource("component")?;
     let (mut queued, mut requests) = (std::collections::VecDeque::new(), FuturesUnordered::new());
     let mut running = component.handlers.connect.as_ref().map(|handler| handler(component.link(), ()));
-    let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE), Vec::new());
+    let (mut keepalive, mut commands) = (tokio::time::interval(KEEPALIVE_INTERVAL), Vec::new());
     loop {
         while running.is_none()
             && let Some(stanza) = queued.pop_front()
@@ -71,11 +71,11 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
             }
         }
         tokio::select! {
-            item = reader.next(), if queued.len() < QUEUED_MAX && writer.has_capacity() => {
+            item = reader.next(), if queued.len() < QUEUED_STANZAS_MAX && writer.has_capacity() => {
                 let Item::Stanza(stanza) = fail_on_stream_end(item?)? else { continue };
                 match stanza.kind {
                     StanzaType::Iq(IqType::Result | IqType::Error) => pending.resolve(stanza, &own_jid),
-                    StanzaType::Iq(_) if requests.len() < REQUESTS_MAX => {
+                    StanzaType::Iq(_) if requests.len() < CONCURRENT_REQUESTS_MAX => {
                         let response = answer_request(component, &stanza);
                         requests.push(async move { response.await.map_or_else(|error| stanza.error(&error), |it| Some(stanza.result(it.as_ref()))) });
                     }
@@ -88,7 +88,7 @@ pub(super) async fn serve(component: &mut Component, stream: Stream) -> Result<I
                 log_failure(component, outcome);
             }
             Some(response) = requests.next() => response.iter().for_each(|it| writer.push_stanza(it)),
-            1.. = component.commands.recv_many(&mut commands, COMMANDS_MAX), if writer.has_capacity() => {
+            1.. = component.commands.recv_many(&mut commands, QUEUED_COMMANDS_MAX), if writer.has_capacity() => {
                 for (stanza, reply) in commands.drain(..) {
                     if reply.is_none_or(|reply| pending.add(&stanza, 0, reply)) {
                         writer.push_stanza(&stanza);

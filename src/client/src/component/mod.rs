@@ -27,7 +27,7 @@ use tokio::sync::{mpsc, oneshot};
 use vesta_xmpp::payload::disco::{Identity, Info};
 use vesta_xmpp::{Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaError, ns};
 
-use crate::connection::COMMANDS_MAX;
+use crate::connection::QUEUED_COMMANDS_MAX;
 use crate::pending::ResponseSender;
 use crate::{Backoff, Config, Error, Security, Server, Trust, random, stanza};
 
@@ -86,7 +86,7 @@ type Handler<I, O = Result<(), Error>> = Arc<dyn Fn(Link, I) -> BoxFuture<'stati
 
 type ErrorHandler = Box<dyn Fn(&Error) + Send + Sync>;
 
-fn boxed<I, F: Future + Send + 'static>(
+fn box_handler<I, F: Future + Send + 'static>(
     handler: impl Fn(Link, I) -> F + Send + Sync + 'static,
 ) -> Handler<I, F::Output> {
     Arc::new(move |link, input| Box::pin(handler(link, input)))
@@ -175,7 +175,7 @@ impl Component {
         if config.account.local().is_some() {
             return Err(Error::Malformed(format!("{domain} is not a domain")));
         }
-        let (sender, commands) = mpsc::channel(COMMANDS_MAX);
+        let (sender, commands) = mpsc::channel(QUEUED_COMMANDS_MAX);
         let link = Link { domain: config.account.clone().into(), commands: sender, timeout: config.timeouts.request };
         let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION].map(str::to_owned).to_vec();
         let info = Info { identities: vec![Identity::new("component", "generic")], features, ..Info::default() };
@@ -229,7 +229,7 @@ impl Component {
     where
         F: Future<Output = Result<(), Error>> + Send + 'static,
     {
-        self.handlers.connect = Some(boxed(move |link, ()| handler(link)));
+        self.handlers.connect = Some(box_handler(move |link, ()| handler(link)));
         self
     }
 
@@ -246,7 +246,7 @@ impl Component {
     where
         F: Future<Output = Result<(), Error>> + Send + 'static,
     {
-        self.handlers.message = Some(boxed(handler));
+        self.handlers.message = Some(box_handler(handler));
         self
     }
 
@@ -256,7 +256,7 @@ impl Component {
     where
         F: Future<Output = Result<(), Error>> + Send + 'static,
     {
-        self.handlers.presence = Some(boxed(handler));
+        self.handlers.presence = Some(box_handler(handler));
         self
     }
 
@@ -270,7 +270,7 @@ impl Component {
     where
         F: Future<Output = Response> + Send + 'static,
     {
-        self.handlers.requests.push((namespace.to_owned(), boxed(handler)));
+        self.handlers.requests.push((namespace.to_owned(), box_handler(handler)));
         self.with_feature(namespace)
     }
 

@@ -94,13 +94,13 @@ pub struct OutgoingFile {
     /// The metadata announced to the recipient.
     pub info: FileInfo,
     reader: Box<dyn AsyncRead + Send + Unpin>,
-    sent: u64,
+    sent_bytes: u64,
 }
 
 impl OutgoingFile {
     /// Creates a file of `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
     pub fn new(name: &str, size: u64, reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
-        Self { info: FileInfo { name: name.into(), size, ..FileInfo::default() }, reader: Box::new(reader), sent: 0 }
+        Self { info: FileInfo { name: name.into(), size, ..FileInfo::default() }, reader: Box::new(reader), sent_bytes: 0 }
     }
 
     /// Opens a file on disk, and reads it once to compute its hashes.
@@ -127,10 +127,10 @@ impl OutgoingFile {
 
     /// Reads the next chunk. Returns `None` once the announced size has been read.
     pub(super) async fn next(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
-        options.report_progress(self.sent);
-        let mut chunk = vec![0; (self.info.size - self.sent).min(bytes_max as u64) as usize];
+        options.report_progress(self.sent_bytes);
+        let mut chunk = vec![0; (self.info.size - self.sent_bytes).min(bytes_max as u64) as usize];
         self.reader.read_exact(&mut chunk).await?;
-        self.sent += chunk.len() as u64;
+        self.sent_bytes += chunk.len() as u64;
         Ok(Some(chunk).filter(|it| !it.is_empty()))
     }
 
@@ -147,38 +147,38 @@ pub(super) struct Sink<'a> {
     writer: &'a mut (dyn AsyncWrite + Send + Unpin),
     options: &'a Options,
     size: u64,
-    received: u64,
+    received_bytes: u64,
     /// The hash algorithm in use, and the announced digest. The digest is empty if the sender announces it after the data.
-    pub(super) expected: Option<(String, Vec<u8>)>,
+    pub(super) expected_hash: Option<(String, Vec<u8>)>,
     hasher: Option<Hasher>,
 }
 
 impl<'a> Sink<'a> {
     pub(super) fn new(writer: &'a mut (dyn AsyncWrite + Send + Unpin), file: &FileInfo, options: &'a Options) -> Self {
-        let expected = ["sha-256", "sha-512", "sha-1", "md5"]
+        let expected_hash = ["sha-256", "sha-512", "sha-1", "md5"]
             .into_iter()
             .find_map(|name| Some((name.to_owned(), file.hash(name)?.to_vec())));
         Self {
             writer,
             options,
             size: file.size,
-            received: 0,
-            hasher: expected.as_ref().and_then(|it| Hasher::new(&it.0)),
-            expected,
+            received_bytes: 0,
+            hasher: expected_hash.as_ref().and_then(|it| Hasher::new(&it.0)),
+            expected_hash,
         }
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        self.received == self.size
+        self.received_bytes == self.size
     }
 
     pub(super) async fn write(&mut self, bytes: &[u8]) -> Result<()> {
-        self.received = Some(self.received + bytes.len() as u64)
+        self.received_bytes = Some(self.received_bytes + bytes.len() as u64)
             .filter(|it| *it <= self.size)
             .ok_or(TransferError::Corrupt("size"))?;
         self.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
         self.writer.write_all(bytes).await?;
-        self.options.report_progress(self.received);
+        self.options.report_progress(self.received_bytes);
         Ok(())
     }
 
@@ -196,7 +196,7 @@ impl<'a> Sink<'a> {
         if !self.is_complete() {
             return Err(TransferError::Corrupt("size"));
         }
-        if self.hasher.zip(self.expected).is_some_and(|(hasher, (_, expected))| hasher.finish() != expected) {
+        if self.hasher.zip(self.expected_hash).is_some_and(|(hasher, (_, expected_hash))| hasher.finish() != expected_hash) {
             return Err(TransferError::Corrupt("hash"));
         }
         Ok(self.writer.flush().await?)

@@ -5,7 +5,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid};
 
 use super::file::Sink;
-use super::{Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
+use super::{Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout};
 use crate::extension::Subscription;
 use crate::{Client, Error, IqRequest, random, stanza};
 
@@ -88,7 +88,7 @@ impl InBandStream {
             } else {
                 with_stall_timeout(self.requests.next()).await?.ok_or(Error::Closed)?
             };
-            let payload = request.payload().ok_or_else(|| malformed("an empty request"))?;
+            let payload = request.payload().ok_or_else(|| malformed_error("an empty request"))?;
             let has_expected_seq =
                 self.is_open && payload.attribute("seq").and_then(|it| it.parse().ok()) == Some(sequence);
             match payload.name() {
@@ -100,7 +100,7 @@ impl InBandStream {
                 "close" => self.is_open = false,
                 _ => {
                     request.refuse(&Condition::UnexpectedRequest.into());
-                    return Err(malformed("the in-band stream is out of order, or not in IQ stanzas"));
+                    return Err(malformed_error("the in-band stream is out of order, or not in IQ stanzas"));
                 }
             }
             request.answer(None);

@@ -10,17 +10,17 @@ use super::file::Sink;
 use super::in_band::{BLOCK_BYTES, InBandStream};
 use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
 use super::{
-    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout,
+    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout,
 };
 use crate::jingle::{JINGLE, Session, action_of, contents, reason_of};
 use crate::{Client, Error, IqRequest, random, stanza};
 
-pub(super) const FILE_TRANSFER: &str = "urn:xmpp:jingle:apps:file-transfer:5";
-const SOCKS5: &str = "urn:xmpp:jingle:transports:s5b:1";
-const IN_BAND: &str = "urn:xmpp:jingle:transports:ibb:1";
-const HASHES: &str = "urn:xmpp:hashes:2";
+pub(super) const FILE_TRANSFER_NS: &str = "urn:xmpp:jingle:apps:file-transfer:5";
+const SOCKS5_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:s5b:1";
+const IN_BAND_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:ibb:1";
+const HASHES_NS: &str = "urn:xmpp:hashes:2";
 pub(super) const FEATURES: [&str; 6] =
-    [JINGLE, FILE_TRANSFER, SOCKS5, IN_BAND, HASHES, "urn:xmpp:hash-function-text-names:sha-256"];
+    [JINGLE, FILE_TRANSFER_NS, SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS, HASHES_NS, "urn:xmpp:hash-function-text-names:sha-256"];
 
 /// One side of a Jingle session that transfers a single file.
 pub(super) struct Transfer {
@@ -42,24 +42,24 @@ fn parse_hashes(file: &Element) -> Vec<(String, Vec<u8>)> {
             if it.text().trim().is_empty() { Vec::new() } else { stanza::decode_base64(&it.text())? },
         ))
     };
-    file.children().filter(|it| it.namespace() == HASHES).filter_map(hash).collect()
+    file.children().filter(|it| it.namespace() == HASHES_NS).filter_map(hash).collect()
 }
 
 fn socks5_transport(sid: &str, own_hosts: &OfferedHosts) -> Element {
     let candidate = |it: &StreamHost| {
-        it.to_element(SOCKS5, "candidate")
+        it.to_element(SOCKS5_TRANSPORT_NS, "candidate")
             .with("cid", &it.id)
             .with("priority", it.priority.to_string())
             .with("type", if it.is_proxy { "proxy" } else { "direct" })
     };
-    Element::new(SOCKS5, "transport")
+    Element::new(SOCKS5_TRANSPORT_NS, "transport")
         .with("sid", sid)
         .with("mode", "tcp")
         .with_children(own_hosts.hosts.iter().map(candidate))
 }
 
 fn in_band_transport(sid: &str, block_bytes: usize) -> Element {
-    Element::new(IN_BAND, "transport").with("sid", sid).with("block-size", block_bytes.to_string())
+    Element::new(IN_BAND_TRANSPORT_NS, "transport").with("sid", sid).with("block-size", block_bytes.to_string())
 }
 
 fn negotiated_block_bytes(transport: Option<&Element>) -> usize {
@@ -80,7 +80,7 @@ impl Transfer {
         let jingle = self.session.next().await?;
         self.checksums.extend(
             jingle
-                .child(FILE_TRANSFER, "checksum")
+                .child(FILE_TRANSFER_NS, "checksum")
                 .into_iter()
                 .flat_map(Element::children)
                 .flat_map(parse_hashes)
@@ -118,8 +118,8 @@ impl Transfer {
     }
 
     async fn send_transport_info(&mut self, sid: &str, name: &str, candidate: Option<&StreamHost>) -> Result<()> {
-        let report = Element::new(SOCKS5, name).with_optional("cid", candidate.map(|it| &it.id));
-        self.send("transport-info", [Element::new(SOCKS5, "transport").with("sid", sid).with_child(report)]).await
+        let report = Element::new(SOCKS5_TRANSPORT_NS, name).with_optional("cid", candidate.map(|it| &it.id));
+        self.send("transport-info", [Element::new(SOCKS5_TRANSPORT_NS, "transport").with("sid", sid).with_child(report)]).await
     }
 
     async fn next_transport_info(&mut self) -> Result<Element> {
@@ -127,12 +127,12 @@ impl Transfer {
         transport_of(&info)
             .and_then(|it| it.children().next())
             .cloned()
-            .ok_or_else(|| malformed("an empty transport-info"))
+            .ok_or_else(|| malformed_error("an empty transport-info"))
     }
 
     /// Selects a SOCKS5 stream (XEP-0260 §2.3, §2.4). Each side tries the other's candidates, and the higher priority wins. Returns `None`
     /// if no candidate works.
-    async fn negotiate(
+    async fn negotiate_socks5(
         &mut self,
         sid: &str,
         mut own_hosts: OfferedHosts,
@@ -205,15 +205,15 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
     };
     let outcome = async {
         let (sid, info, text) =
-            (random::id(), &file.info, |name, text: &str| Element::new(FILE_TRANSFER, name).with_text(text));
+            (random::id(), &file.info, |name, text: &str| Element::new(FILE_TRANSFER_NS, name).with_text(text));
         let hash = info
             .hash("sha-256")
-            .map(|it| Element::new(HASHES, "hash").with("algo", "sha-256").with_text(encode_base64(it)));
+            .map(|it| Element::new(HASHES_NS, "hash").with("algo", "sha-256").with_text(encode_base64(it)));
         let fields = [text("name", &info.name), text("size", &info.size.to_string())]
             .into_iter()
             .chain(info.media_type.as_ref().map(|it| text("media-type", it)));
-        let description = Element::new(FILE_TRANSFER, "description")
-            .with_child(Element::new(FILE_TRANSFER, "file").with_children(fields.chain(hash)));
+        let description = Element::new(FILE_TRANSFER_NS, "description")
+            .with_child(Element::new(FILE_TRANSFER_NS, "file").with_children(fields.chain(hash)));
         let own_hosts = OfferedHosts::gather(client, &to, &sid, options, true).await?;
         let transport = if options.in_band_only {
             in_band_transport(&sid, BLOCK_BYTES)
@@ -227,7 +227,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         let stream = if options.in_band_only {
             None
         } else {
-            transfer.negotiate(&sid, own_hosts, transport_of(&accepted), true).await?
+            transfer.negotiate_socks5(&sid, own_hosts, transport_of(&accepted), true).await?
         };
         if stream.is_none() && !options.in_band_only {
             transfer.send("transport-replace", [in_band_transport(&sid, BLOCK_BYTES)]).await?;
@@ -252,7 +252,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         // The recipient checks the hash, and then confirms or ends the session.
         while transfer.session.drop_reason.is_some() {
             match with_stall_timeout(transfer.next_action()).await? {
-                Ok(info) if info.child(FILE_TRANSFER, "received").is_none() => {}
+                Ok(info) if info.child(FILE_TRANSFER_NS, "received").is_none() => {}
                 Err(error) if !matches!(&error, TransferError::Ended(reason) if reason == "success") => {
                     return Err(error);
                 }
@@ -275,11 +275,11 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element)
     // Ignore requests to download a file from us, which name the responder as the sender.
     let content = contents(jingle).next().filter(|it| it.attribute("senders") != Some("responder"))?;
     let (description, transport) = (
-        content.child(FILE_TRANSFER, "description")?.clone(),
-        transport_of(jingle).filter(|it| [SOCKS5, IN_BAND].contains(&it.namespace()))?.clone(),
+        content.child(FILE_TRANSFER_NS, "description")?.clone(),
+        transport_of(jingle).filter(|it| [SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS].contains(&it.namespace()))?.clone(),
     );
-    let element = description.child(FILE_TRANSFER, "file")?;
-    let text = |name| element.child(FILE_TRANSFER, name).map(Element::text);
+    let element = description.child(FILE_TRANSFER_NS, "file")?;
+    let text = |name| element.child(FILE_TRANSFER_NS, name).map(Element::text);
     let file = FileInfo {
         name: text("name").unwrap_or_default(),
         size: text("size")?.trim().parse().ok()?,
@@ -305,7 +305,7 @@ impl JingleOffer {
         let outcome = async {
             let (sid_of, mut description, mut stream) =
                 (|it: &Element| it.attribute("sid").unwrap_or_default().to_owned(), Some(description), None);
-            if transport.namespace() == SOCKS5 {
+            if transport.namespace() == SOCKS5_TRANSPORT_NS {
                 let (sid, own_hosts) = (
                     sid_of(&transport),
                     OfferedHosts::gather(
@@ -321,13 +321,13 @@ impl JingleOffer {
                     .send("session-accept", description.take().into_iter().chain([socks5_transport(&sid, &own_hosts)]))
                     .await?;
                 stream = transfer
-                    .negotiate(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false)
+                    .negotiate_socks5(&sid, own_hosts, Some(&transport).filter(|_| !options.in_band_only), false)
                     .await?;
                 if stream.is_none() {
                     let replacement = with_stall_timeout(transfer.wait_for_action(&["transport-replace"])).await??;
                     transport = transport_of(&replacement)
-                        .filter(|it| it.namespace() == IN_BAND)
-                        .ok_or_else(|| malformed("an unknown transport"))?
+                        .filter(|it| it.namespace() == IN_BAND_TRANSPORT_NS)
+                        .ok_or_else(|| malformed_error("an unknown transport"))?
                         .clone();
                 }
             }
@@ -349,7 +349,7 @@ impl JingleOffer {
                 transfer.run_until_terminated(in_band.receive(None, &mut sink)).await?;
             }
             while sink.is_complete()
-                && let Some((algorithm, digest)) = sink.expected.as_mut().filter(|it| it.1.is_empty())
+                && let Some((algorithm, digest)) = sink.expected_hash.as_mut().filter(|it| it.1.is_empty())
             {
                 match transfer.checksums.iter().find(|it| it.0 == *algorithm && !it.1.is_empty()) {
                     Some((_, checksum)) => digest.clone_from(checksum),

@@ -74,7 +74,7 @@ async fn with_stall_timeout<T>(step: impl Future<Output = T>) -> Result<T> {
     Ok(tokio::time::timeout(STALL_TIMEOUT, step).await.map_err(|_| Error::TimedOut("the transfer's next step"))?)
 }
 
-fn malformed(reason: &str) -> TransferError {
+fn malformed_error(reason: &str) -> TransferError {
     Error::Malformed(reason.into()).into()
 }
 
@@ -163,7 +163,7 @@ impl Client {
         );
         let client = self.clone();
         Subscription::intercepting(self, move |request, subscription| {
-            let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER) {
+            let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER_NS) {
                 Some(initiation) => jingle::parse_offer(&client, request, &initiation),
                 None if request.is(stream_initiation::FEATURES[0], "si") => {
                     stream_initiation::parse_offer(&client, request)
@@ -190,7 +190,7 @@ impl Client {
         let options = &Options { in_band_only: options.in_band_only || file.info.size == 0, ..options.clone() };
         let is_jingle = match options.protocol {
             Some(protocol) => protocol == Protocol::Jingle,
-            None => self.info(to.clone(), None).await?.has(jingle::FILE_TRANSFER),
+            None => self.info(to.clone(), None).await?.has(jingle::FILE_TRANSFER_NS),
         };
         let outcome = match is_jingle {
             true => Box::pin(jingle::send(self, to, file, options)).await,

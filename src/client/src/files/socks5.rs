@@ -12,11 +12,11 @@ use tokio_socks::tcp::Socks5Stream;
 use vesta_xmpp::bytestreams::{self, NAMESPACE};
 use vesta_xmpp::{Element, Jid};
 
-use super::{Options, Result, malformed, with_stall_timeout};
+use super::{Options, Result, malformed_error, with_stall_timeout};
 use crate::{Client, Error, random};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const HOSTS_MAX: usize = 8;
+const STREAM_HOSTS_MAX: usize = 8;
 
 /// A SOCKS5 stream host: a proxy, or a client that accepts direct connections.
 #[derive(Clone)]
@@ -71,7 +71,7 @@ pub(super) async fn connect_to_any(
 ) -> Option<(StreamHost, TcpStream)> {
     let mut attempts: FuturesOrdered<_> = hosts
         .into_iter()
-        .take(HOSTS_MAX)
+        .take(STREAM_HOSTS_MAX)
         .map(|host| async move { (host.connect(client, address).await, host) })
         .collect();
     while let Some((outcome, host)) = attempts.next().await {
@@ -89,7 +89,7 @@ pub(super) struct OfferedHosts {
     sid: String,
     peer: Jid,
     address: String,
-    accepted: oneshot::Receiver<TcpStream>,
+    direct_connection: oneshot::Receiver<TcpStream>,
     _listener: JoinSet<()>,
 }
 
@@ -103,7 +103,7 @@ impl OfferedHosts {
         wants_proxies: bool,
     ) -> Result<Self> {
         let own_jid = Jid::from(client.own_jid()?);
-        let ((sender, accepted), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
+        let ((sender, direct_connection), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
         let address = bytestreams::address(sid, &own_jid, peer);
         if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
             let socket = TcpListener::bind((ip, 0)).await?;
@@ -136,13 +136,13 @@ impl OfferedHosts {
                 Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
             }
         }
-        Ok(Self { hosts, sid: sid.into(), peer: peer.clone(), address, accepted, _listener: listener })
+        Ok(Self { hosts, sid: sid.into(), peer: peer.clone(), address, direct_connection, _listener: listener })
     }
 
     /// Opens the bytestream through the host that the peer has connected to, and activates it if the host is a proxy.
     pub(super) async fn open(&mut self, client: &Client, host: &StreamHost) -> Result<TcpStream> {
         if !host.is_proxy {
-            return with_stall_timeout(&mut self.accepted).await?.map_err(|_| malformed("the peer has not connected"));
+            return with_stall_timeout(&mut self.direct_connection).await?.map_err(|_| malformed_error("the peer has not connected"));
         }
         let stream = host.connect(client, &self.address).await?;
         let activate = Element::new(NAMESPACE, "activate").with_text(self.peer.as_str());
@@ -153,8 +153,8 @@ impl OfferedHosts {
     }
 }
 
-/// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `accepted`.
-async fn accept_direct_connection(socket: TcpListener, addresses: [String; 2], accepted: oneshot::Sender<TcpStream>) {
+/// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `direct_connection`.
+async fn accept_direct_connection(socket: TcpListener, addresses: [String; 2], direct_connection: oneshot::Sender<TcpStream>) {
     let addresses = &addresses;
     let handshake = |mut stream: TcpStream| async move {
         let (mut greeting, mut request) = ([0; 2], [0; bytestreams::REQUEST_BYTES]);
@@ -168,8 +168,8 @@ async fn accept_direct_connection(socket: TcpListener, addresses: [String; 2], a
     let mut handshakes = FuturesUnordered::new();
     loop {
         tokio::select! {
-            Ok((stream, _)) = socket.accept(), if handshakes.len() < HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream))),
-            Some(outcome) = handshakes.next() => if let Ok(Some(stream)) = outcome { return drop(accepted.send(stream)) },
+            Ok((stream, _)) = socket.accept(), if handshakes.len() < STREAM_HOSTS_MAX => handshakes.push(tokio::time::timeout(CONNECT_TIMEOUT, handshake(stream))),
+            Some(outcome) = handshakes.next() => if let Ok(Some(stream)) = outcome { return drop(direct_connection.send(stream)) },
             else => return,
         }
     }

@@ -8,20 +8,20 @@ use super::file::Sink;
 use super::in_band::{self, InBandStream};
 use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
 use super::{
-    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout,
+    FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout,
 };
 use crate::{Client, Error, IqRequest, random, stanza};
 
-const SI: &str = "http://jabber.org/protocol/si";
-const PROFILE: &str = "http://jabber.org/protocol/si/profile/file-transfer";
-const NEGOTIATION: &str = "http://jabber.org/protocol/feature-neg";
+const SI_NS: &str = "http://jabber.org/protocol/si";
+const FILE_PROFILE_NS: &str = "http://jabber.org/protocol/si/profile/file-transfer";
+const FEATURE_NEGOTIATION_NS: &str = "http://jabber.org/protocol/feature-neg";
 const STREAM_METHOD_FIELD: &str = "stream-method";
-pub(super) const FEATURES: [&str; 2] = [SI, PROFILE];
+pub(super) const FEATURES: [&str; 2] = [SI_NS, FILE_PROFILE_NS];
 
 /// The stream methods that an `<si/>` element offers or selects.
 fn stream_methods(si: &Element) -> Vec<String> {
     let form = si
-        .child(NEGOTIATION, "feature")
+        .child(FEATURE_NEGOTIATION_NS, "feature")
         .and_then(|it| it.child(ns::DATA_FORMS, "x"))
         .and_then(|it| Form::parse(it).ok());
     let field = form.as_ref().and_then(|it| it.field(STREAM_METHOD_FIELD));
@@ -29,7 +29,7 @@ fn stream_methods(si: &Element) -> Vec<String> {
 }
 
 fn feature_negotiation(kind: FormKind, field: Field) -> Element {
-    Element::new(NEGOTIATION, "feature").with_child(Form::new(kind).with(field).to_element())
+    Element::new(FEATURE_NEGOTIATION_NS, "feature").with_child(Form::new(kind).with(field).to_element())
 }
 
 pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, options: &Options) -> Result<()> {
@@ -42,13 +42,13 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
         options: offered.map(|it| FieldOption { label: None, value: it.into() }).collect(),
         ..Field::new(STREAM_METHOD_FIELD, [""; 0])
     };
-    let description = Element::new(PROFILE, "file")
+    let description = Element::new(FILE_PROFILE_NS, "file")
         .with("name", &info.name)
         .with("size", info.size.to_string())
         .with_optional("hash", info.hash("md5").map(stanza::hex));
-    let si = Element::new(SI, "si")
+    let si = Element::new(SI_NS, "si")
         .with("id", &sid)
-        .with("profile", PROFILE)
+        .with("profile", FILE_PROFILE_NS)
         .with("mime-type", info.media_type.as_deref().unwrap_or("application/octet-stream"));
     let si = si.with_children([description, feature_negotiation(FormKind::Form, field)]);
     let answer =
@@ -69,7 +69,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
                     .iter()
                     .find(|it| Some(it.jid.as_str()) == used)
                     .cloned()
-                    .ok_or_else(|| malformed("the peer has used an unknown stream host"))?;
+                    .ok_or_else(|| malformed_error("the peer has used an unknown stream host"))?;
                 return file.write_to(&mut own_hosts.open(client, &host).await?, options).await;
             }
             // The peer could not connect to any stream host. Most implementations then accept an in-band stream.
@@ -90,7 +90,7 @@ pub(super) struct SiOffer {
 
 pub(super) fn parse_offer(client: &Client, request: IqRequest) -> Option<Offer> {
     let (si, from) = (request.payload()?, request.stanza().from.clone()?);
-    let description = si.child(PROFILE, "file")?;
+    let description = si.child(FILE_PROFILE_NS, "file")?;
     let decode = |hex: &str| {
         (0..32).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect::<Option<Vec<_>>>()
     };
@@ -132,7 +132,7 @@ impl SiOffer {
             InBandStream::new(&self.client, &self.from, &self.sid),
             in_band::subscribe_to_requests(&self.client, bytestreams::NAMESPACE, &self.from, &self.sid),
         );
-        let choice = Element::new(SI, "si")
+        let choice = Element::new(SI_NS, "si")
             .with_child(feature_negotiation(FormKind::Submit, Field::new(STREAM_METHOD_FIELD, [method])));
         self.request.take().into_iter().for_each(|request| request.answer(Some(&choice)));
         loop {

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use vesta_xmpp::{Element, ns};
 
 use super::file::CHUNK_BYTES;
-use super::{Options, OutgoingFile, Result, TransferError, malformed, with_stall_timeout};
+use super::{Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout};
 use crate::Client;
 use crate::transport::http::{connect_error, parse_url};
 
@@ -32,11 +32,11 @@ impl Client {
             .with("filename", file.info.safe_name())
             .with("size", &size)
             .with("content-type", &media_type);
-        let slot = self.fetch(Some(service), &request).await?;
+        let slot = self.get_required_payload(Some(service), &request).await?;
         let url_of = |name| {
             slot.child(ns::HTTP_UPLOAD, name)
                 .and_then(|it| it.attribute("url"))
-                .ok_or_else(|| malformed("the slot has no URL"))
+                .ok_or_else(|| malformed_error("the slot has no URL"))
         };
         let (put, get) = (parse_url(url_of("put")?)?, url_of("get")?);
         let slot_headers = slot

@@ -16,8 +16,8 @@ impl Client {
 }
 
 impl Room {
-    async fn fetch(&self, query: &Element) -> Result<Element, Error> {
-        self.client.fetch(Some(self.jid.clone().into()), query).await
+    async fn get_required_payload(&self, query: &Element) -> Result<Element, Error> {
+        self.client.get_required_payload(Some(self.jid.clone().into()), query).await
     }
 
     /// Fetches the room's configuration form.
@@ -25,7 +25,7 @@ impl Room {
     /// # Errors
     /// As [`Client::get`].
     pub async fn configuration(&self) -> Result<Form, Error> {
-        match owner::Query::parse(&self.fetch(&owner::Query::Configure(None).to_element()).await?)? {
+        match owner::Query::parse(&self.get_required_payload(&owner::Query::Configure(None).to_element()).await?)? {
             owner::Query::Configure(Some(form)) => Ok(form),
             _ => Err(Error::Malformed("the room sent no configuration form".into())),
         }
@@ -44,7 +44,7 @@ impl Room {
     /// # Errors
     /// As [`Client::get`].
     pub async fn affiliated(&self, affiliation: Affiliation) -> Result<Vec<Item>, Error> {
-        self.list(Item { affiliation: Some(affiliation), ..Item::default() }).await
+        self.list_admin_items(Item { affiliation: Some(affiliation), ..Item::default() }).await
     }
 
     /// Fetches the occupants that have this role.
@@ -52,11 +52,11 @@ impl Room {
     /// # Errors
     /// As [`Client::get`].
     pub async fn with_role(&self, role: Role) -> Result<Vec<Item>, Error> {
-        self.list(Item { role: Some(role), ..Item::default() }).await
+        self.list_admin_items(Item { role: Some(role), ..Item::default() }).await
     }
 
-    async fn list(&self, filter: Item) -> Result<Vec<Item>, Error> {
-        Ok(admin::Query::parse(&self.fetch(&admin::Query { items: vec![filter] }.to_element()).await?)?.items)
+    async fn list_admin_items(&self, filter: Item) -> Result<Vec<Item>, Error> {
+        Ok(admin::Query::parse(&self.get_required_payload(&admin::Query { items: vec![filter] }.to_element()).await?)?.items)
     }
 
     /// Retracts any occupant's message (XEP-0425). `reference` is the stanza id that the room gave the message.

@@ -13,7 +13,7 @@ use crate::random;
 /// The page size, in messages.
 const PAGE_SIZE: u32 = 100;
 /// The maximum number of buffered live messages. On overflow the oldest is dropped, because the archive has it.
-const BUFFERED_MAX: usize = 1024;
+const BUFFERED_MESSAGES_MAX: usize = 1024;
 
 /// The state of one room's catch-up.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(super) struct CatchUp {
     /// The id of the outstanding archive query.
     query_id: Option<String>,
     page: Vec<ArchiveResult>,
-    buffered: VecDeque<RoomMessage>,
+    buffered_messages: VecDeque<RoomMessage>,
 }
 
 /// One page of archived messages.
@@ -48,10 +48,10 @@ impl CatchUp {
 
     /// Buffers a live message that arrived after rejoining.
     pub(super) fn buffer(&mut self, message: RoomMessage) {
-        if self.buffered.len() == BUFFERED_MAX {
-            self.buffered.pop_front();
+        if self.buffered_messages.len() == BUFFERED_MESSAGES_MAX {
+            self.buffered_messages.pop_front();
         }
-        self.buffered.push_back(message);
+        self.buffered_messages.push_back(message);
     }
 
     /// Collects a result if it belongs to the requested page, and returns whether it did.
@@ -84,13 +84,13 @@ impl CatchUp {
         }
         let is_complete = element.and_then(|fin| Fin::parse(&fin).ok()).is_none_or(|fin| fin.complete);
         let is_in_page = |buffered: &RoomMessage| results.iter().any(|result| Some(&result.id) == buffered.id.as_ref());
-        self.buffered.retain(|buffered| !is_in_page(buffered));
+        self.buffered_messages.retain(|buffered| !is_in_page(buffered));
         let is_last = is_complete || results.is_empty();
         Ok(Page { messages: results.into_iter().filter_map(RoomMessage::from_archive).collect(), is_last })
     }
 
     /// Returns the buffered live messages.
     pub(super) fn into_buffered(self) -> impl Iterator<Item = RoomMessage> {
-        self.buffered.into_iter()
+        self.buffered_messages.into_iter()
     }
 }

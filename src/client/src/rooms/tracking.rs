@@ -195,7 +195,7 @@ impl RoomMessage {
         let element = message.to_element().ok()?;
         let delayed_at = element.children().find_map(|child| Delay::parse(child).ok()).map(|delay| delay.stamp);
         let id = StanzaId::of(&element, room.as_str()).map(|it| it.id);
-        Some(Self { id, event: Self::event(message, &element, delayed_at) })
+        Some(Self { id, event: Self::build_event(message, &element, delayed_at) })
     }
 
     /// Parses a message from the room's archive.
@@ -203,10 +203,10 @@ impl RoomMessage {
         let ArchiveResult { id, forwarded, .. } = result;
         let element = forwarded.stanza.to_element().ok()?;
         let delayed_at = forwarded.delay.map(|delay| delay.stamp);
-        Some(Self { id: Some(id), event: Self::event(&forwarded.stanza, &element, delayed_at) })
+        Some(Self { id: Some(id), event: Self::build_event(&forwarded.stanza, &element, delayed_at) })
     }
 
-    fn event(message: &Envelope, element: &Element, delayed_at: Option<DateTime>) -> RoomEvent {
+    fn build_event(message: &Envelope, element: &Element, delayed_at: Option<DateTime>) -> RoomEvent {
         let nick = message.from.as_ref().and_then(|from| from.resource()).map(str::to_owned);
         let has = |flag| message.flags.has(flag);
         let sets_subject = has(Flags::SUBJECT) && !has(Flags::BODY) && !has(Flags::THREAD);

@@ -33,7 +33,7 @@ impl Session<'_> {
                         self.emit_room_events(events);
                         return self.query_missed_messages(&room);
                     }
-                    None => self.connection.pending.resolve(stanza, &self.own_jid),
+                    None => self.connection.pending_requests.resolve(stanza, &self.own_jid),
                 }
             }
             StanzaType::Iq(IqType::Get | IqType::Set) => return self.on_iq_request(stanza),

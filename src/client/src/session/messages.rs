@@ -38,7 +38,7 @@ impl Session<'_> {
         let from = message.from.as_ref();
         let is_collected = ArchiveResult::parse(result).is_ok_and(|result| {
             self.connection.rooms.collect_archive_result(from, &result)
-                || self.connection.pending.collect_archive_result(from, result, &self.own_jid)
+                || self.connection.pending_requests.collect_archive_result(from, result, &self.own_jid)
         });
         if !is_collected {
             self.count_forged("dropping an unsolicited archive result", message);

@@ -14,9 +14,9 @@ use vesta_xmpp::{Element, Envelope, FullJid, IqType, PresenceType, StanzaType, S
 
 use crate::client::SessionInfo;
 use crate::config::Keepalive;
-use crate::connection::{Command, Connection, EVENTS_MAX, Request};
+use crate::connection::{Command, Connection, QUEUED_EVENTS_MAX, Request};
 use crate::event::Event;
-use crate::extension::{QUEUED_AWAITING_MAX, QUEUED_MAX};
+use crate::extension::{UNREAD_WHILE_AWAITING_IQ_MAX, UNREAD_ITEMS_MAX};
 use crate::management::{Input, Output};
 use crate::pending::PendingRequests;
 use crate::stream::{Reader, SessionStart, Stream, Writer};
@@ -25,7 +25,7 @@ use crate::{Error, random};
 
 /// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the response may arrive
 /// after these events, and the waiting task may be the one that reads them.
-const AWAITING_EVENTS_MAX: usize = 16 * 1024;
+const EVENTS_WHILE_AWAITING_SERVER_MAX: usize = 16 * 1024;
 
 /// How a connection ended.
 pub(crate) enum ConnectionEnd {
@@ -51,7 +51,7 @@ pub(crate) struct Session<'a> {
 #[derive(Default)]
 struct Liveness {
     /// Whether the server has sent anything since the last keepalive tick.
-    has_received: bool,
+    has_received_since_tick: bool,
     /// Whether a ping is unanswered.
     is_ping_pending: bool,
 }
@@ -100,7 +100,7 @@ impl<'a> Session<'a> {
             }
             SessionStart::Bound(established, refusal) => {
                 // Discard the previous session's outstanding requests and unsent responses.
-                self.connection.pending = PendingRequests::default();
+                self.connection.pending_requests = PendingRequests::default();
                 while self.connection.answers_rx.try_recv().is_ok() {}
                 if let Some(failed) = refusal {
                     tracing::info!(reason = ?failed.condition, "the session could not be resumed");
@@ -139,7 +139,7 @@ impl<'a> Session<'a> {
             Some(command) = self.connection.commands.recv(), if has_capacity => self.handle_command(*command)?,
             Some(answer) = self.connection.answers_rx.recv(), if has_capacity => self.send(*answer)?,
             () = Connection::wait_for_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
-            () = self.connection.registry.drained.notified(), if !may_read => {}
+            () = self.connection.registry.subscription_drained.notified(), if !may_read => {}
             () = next_tick(ticks) => {
                 // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
                 // silent.
@@ -157,10 +157,10 @@ impl<'a> Session<'a> {
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
         let (events, items) = (self.connection.buffered_events.len(), self.connection.registry.max_unread());
-        (events < EVENTS_MAX && items < QUEUED_MAX)
-            || (events < AWAITING_EVENTS_MAX
-                && items < QUEUED_AWAITING_MAX
-                && (self.connection.pending.has_waiters() || !self.connection.management.has_capacity()))
+        (events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX)
+            || (events < EVENTS_WHILE_AWAITING_SERVER_MAX
+                && items < UNREAD_WHILE_AWAITING_IQ_MAX
+                && (self.connection.pending_requests.has_waiters() || !self.connection.management.has_capacity()))
     }
 
     fn handle_command(&mut self, command: Command) -> Result<(), Error> {
@@ -186,7 +186,7 @@ impl<'a> Session<'a> {
             // The caller has stopped waiting.
             Command::Request(request) if request.reply.is_closed() => Ok(()),
             Command::Request(Request { iq, results_max, reply }) => {
-                match self.connection.pending.add(&iq, results_max, reply) {
+                match self.connection.pending_requests.add(&iq, results_max, reply) {
                     true => self.send(iq),
                     false => Ok(()),
                 }
@@ -236,7 +236,7 @@ impl<'a> Session<'a> {
     }
 
     fn handle_item(&mut self, item: Item) -> Result<(), Error> {
-        self.liveness = Liveness { has_received: true, is_ping_pending: false };
+        self.liveness = Liveness { has_received_since_tick: true, is_ping_pending: false };
         match item {
             Item::Stanza(stanza) => {
                 self.step_management(Input::Received)?;
@@ -272,7 +272,7 @@ impl<'a> Session<'a> {
             self.writer.push(b" ");
             return Ok(());
         }
-        if !is_reading || std::mem::take(&mut self.liveness.has_received) {
+        if !is_reading || std::mem::take(&mut self.liveness.has_received_since_tick) {
             return Ok(());
         }
         if self.liveness.is_ping_pending {

@@ -64,7 +64,7 @@ fn romeo() -> Jid {
     Jid::parse("romeo@montague.example").expect("a JID")
 }
 
-async fn chat(client: &Client, body: &str) {
+async fn send_chat(client: &Client, body: &str) {
     client.chat(romeo(), body).await.expect("there is a session");
 }
 
@@ -99,7 +99,7 @@ async fn session_resumes_at_another_endpoint() {
     server.send("<message from='romeo@montague.example/garden'><body>Hist!</body></message>").await;
     assert_eq!(next_event(&mut events).await, "message Hist!");
     for body in ["a", "b"] {
-        chat(&client, body).await;
+        send_chat(&client, body).await;
         expect_chat(&mut server, body).await;
     }
     let second = endpoints.close_first();
@@ -107,7 +107,7 @@ async fn session_resumes_at_another_endpoint() {
     assert_eq!(next_event(&mut events).await, "disconnected");
     assert!(client.jid().is_some(), "the session is still resumable");
     // A stanza sent while disconnected is queued.
-    chat(&client, "c").await;
+    send_chat(&client, "c").await;
 
     let mut server = accept(&second).await;
     server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
@@ -178,7 +178,7 @@ async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
     for body in ["a", "b"] {
-        chat(&client, body).await;
+        send_chat(&client, body).await;
         expect_chat(&mut server, body).await;
     }
     let ping = client.ping(None);
@@ -196,7 +196,7 @@ async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     assert_eq!(next_event(&mut events).await, "acknowledged a");
     assert_eq!(next_event(&mut events).await, "new session juliet@capulet.example/other open [b] resent []");
     assert_eq!(client.jid().map(|jid| jid.to_string()).as_deref(), Some("juliet@capulet.example/other"));
-    chat(&client, "c").await;
+    send_chat(&client, "c").await;
     expect_chat(&mut server, "c").await;
 }
 
@@ -216,8 +216,8 @@ async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     let (endpoints, config) = Endpoints::open().await;
     let management = Some(Management { resend: true, ..Management::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
-    chat(&client, "a").await;
-    chat(&client, "b").await;
+    send_chat(&client, "a").await;
+    send_chat(&client, "b").await;
     server.read_until("</message>").await;
     server.read_until("<message").await;
     let first = server.read_until("</message>").await;
@@ -238,7 +238,7 @@ async fn messages_resent_in_a_new_session_keep_their_origin_id() {
 async fn ack_count_too_high_causes_a_stream_error() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect: None, ..config }).await;
-    chat(&client, "a").await;
+    send_chat(&client, "a").await;
     expect_chat(&mut server, "a").await;
     server.send("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
     let received = server.read_to_end().await;
@@ -254,7 +254,7 @@ async fn full_unacked_queue_blocks_the_sender() {
     let management = Some(Management { unacknowledged_max: 2, ..Management::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     for body in ["a", "b", "c"] {
-        chat(&client, body).await;
+        send_chat(&client, body).await;
     }
     expect_chat(&mut server, "a").await;
     expect_chat(&mut server, "b").await;
@@ -276,7 +276,7 @@ async fn ack_is_processed_when_the_event_queue_is_full() {
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     let sending = async {
         for _ in 0..100 {
-            chat(&client, "a").await;
+            send_chat(&client, "a").await;
         }
     };
     let serving = async {
@@ -299,7 +299,7 @@ async fn ack_is_processed_when_the_event_queue_is_full() {
 async fn close_waits_for_outstanding_acks() {
     let (endpoints, config) = Endpoints::open().await;
     let (client, mut events, mut server) = endpoints.log_in(config).await;
-    chat(&client, "a").await;
+    send_chat(&client, "a").await;
     let server_close = async {
         expect_chat(&mut server, "a").await;
         assert_eq!(server.read_until("/>").await, "<r xmlns='urn:xmpp:sm:3'/>");
@@ -318,7 +318,7 @@ async fn client_reports_unacked_stanzas_when_it_stops_reconnecting() {
     let (endpoints, config) = Endpoints::open().await;
     let reconnect = Some(Backoff { first: Duration::from_millis(1), attempts_max: Some(2), ..Backoff::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { reconnect, ..config }).await;
-    chat(&client, "a").await;
+    send_chat(&client, "a").await;
     expect_chat(&mut server, "a").await;
     drop(endpoints);
     drop(server);

@@ -10,7 +10,7 @@ use crate::{ClientEvent, ErrorKind, Events, LeaveReason, MucEvent};
 
 const DELAY: &str = "<delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>";
 
-async fn room_event(events: &mut Events) -> MucEvent {
+async fn next_room_event(events: &mut Events) -> MucEvent {
     match events.recv().await {
         Some(ClientEvent::Room { event, .. }) => event,
         other => panic!("expected a room's event: {other:?}"),
@@ -66,15 +66,15 @@ async fn room_events_are_parsed_and_leaving_addresses_the_occupant() {
         server.read_until("</presence>").await;
         server.send(&own_presence("")).await;
     });
-    assert_eq!(room_event(&mut events).await, MucEvent::Joined { nick: "me".into(), is_new: false });
+    assert_eq!(next_room_event(&mut events).await, MucEvent::Joined { nick: "me".into(), is_new: false });
 
     server.send(&format!("<message from='coven@rooms/hag' type='groupchat'><body>Hi</body>{DELAY}</message>")).await;
-    let MucEvent::Message { nick, message } = room_event(&mut events).await else { panic!("expected a message") };
+    let MucEvent::Message { nick, message } = next_room_event(&mut events).await else { panic!("expected a message") };
     assert_eq!((nick.as_deref(), message.delayed_at.is_some()), (Some("hag"), true));
 
     room.expect("joined").leave().await.expect("connected");
     let sent = server.read_until("/>").await;
     assert!(sent.contains("to='coven@rooms/me'"), "{sent}");
     server.send(&own_presence("type='unavailable'")).await;
-    assert_eq!(room_event(&mut events).await, MucEvent::Left(LeaveReason::Left));
+    assert_eq!(next_room_event(&mut events).await, MucEvent::Left(LeaveReason::Left));
 }

@@ -25,7 +25,7 @@ use crate::{Config, Error, TlsInfo, Transport, random};
 const WAIT_SECONDS: u64 = 50;
 const PIPE_BYTES: usize = 64 * 1024;
 /// No more stanzas are added to a request once it reaches this size.
-const REQUEST_BYTES: usize = 8 * 1024;
+const REQUEST_BATCH_BYTES: usize = 8 * 1024;
 
 struct Bosh {
     pipe: DuplexStream,
@@ -39,7 +39,7 @@ pub(super) async fn connect(
 ) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
     let ((connection, tls), (pipe, task_end), mut task) =
         (network.connect_http(&url).await?, tokio::io::duplex(PIPE_BYTES), JoinSet::new());
-    let target = Target { network, url, bytes_max: 8 * config.stanza_bytes_max };
+    let target = Target { network, url, response_bytes_max: 8 * config.stanza_bytes_max };
     // Request ids must stay below 2^53.
     let session =
         Session { domain: config.account.domain().into(), sid: None, rid: random::number() >> 16, is_ending: false };
@@ -50,7 +50,7 @@ pub(super) async fn connect(
 struct Target {
     network: Network,
     url: Url,
-    bytes_max: usize,
+    response_bytes_max: usize,
 }
 
 impl Target {
@@ -69,7 +69,7 @@ impl Target {
             if !response.status().is_success() {
                 return Err(connect_error(&self.url, format!("HTTP {}", response.status())));
             }
-            Ok((connection, read_body(&self.url, response, self.bytes_max).await?))
+            Ok((connection, read_body(&self.url, response, self.response_bytes_max).await?))
         };
         let limit = Duration::from_secs(WAIT_SECONDS + 15);
         match tokio::time::timeout(limit, attempt(idle)).await {
@@ -114,7 +114,7 @@ impl Session {
     /// Builds a request from the client's pending `output`. Without output, builds an empty poll if `may_poll` is set.
     fn next_request(&mut self, output: &mut Vec<u8>, input: &mut Vec<u8>, may_poll: bool) -> Option<Bytes> {
         let (mut rest, mut content, mut attributes) = (&output[..], Vec::new(), Vec::new());
-        while content.len() < REQUEST_BYTES
+        while content.len() < REQUEST_BATCH_BYTES
             && attributes.is_empty()
             && let Some(part) = framing::next_part(&mut rest)
         {

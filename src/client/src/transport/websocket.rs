@@ -14,15 +14,15 @@ use vesta_xmpp::framing::{self, Part};
 
 use crate::Transport;
 
-const READ_BYTES: usize = 4096;
+const READ_BUFFER_BYTES: usize = 4096;
 
 pub(crate) struct WebSocket {
     inner: WebSocketStream<Box<dyn Transport>>,
     /// Received stream bytes that have not been read yet.
     input: Vec<u8>,
-    /// Written stream bytes. The first `sent` of them have already been sent as WebSocket messages.
+    /// Written stream bytes. The first `sent_bytes` of them have already been sent as WebSocket messages.
     output: Vec<u8>,
-    sent: usize,
+    sent_bytes: usize,
 }
 
 pub(crate) async fn connect(
@@ -31,18 +31,18 @@ pub(crate) async fn connect(
     message_bytes_max: usize,
 ) -> Result<WebSocket, tungstenite::Error> {
     let request = ClientRequestBuilder::new(url.parse()?).with_sub_protocol(framing::SUBPROTOCOL);
-    let config = WebSocketConfig::default().read_buffer_size(READ_BYTES).max_message_size(Some(message_bytes_max));
+    let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).max_message_size(Some(message_bytes_max));
     let (inner, _) = tokio_tungstenite::client_async_with_config(request, transport, Some(config)).await?;
-    Ok(WebSocket { inner, input: Vec::new(), output: Vec::new(), sent: 0 })
+    Ok(WebSocket { inner, input: Vec::new(), output: Vec::new(), sent_bytes: 0 })
 }
 
 impl WebSocket {
     /// Sends each complete part of the output as a message.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
-            let mut rest = &self.output[self.sent..];
+            let mut rest = &self.output[self.sent_bytes..];
             let Some(part) = framing::next_part(&mut rest) else {
-                self.output.drain(..std::mem::take(&mut self.sent));
+                self.output.drain(..std::mem::take(&mut self.sent_bytes));
                 return Poll::Ready(Ok(()));
             };
             ready!(self.inner.poll_ready_unpin(cx)).map_err(io::Error::other)?;
@@ -52,7 +52,7 @@ impl WebSocket {
                 Part::Whitespace => Message::Ping(Default::default()),
                 _ => Message::text(String::from_utf8(document).map_err(io::Error::other)?),
             };
-            self.sent = self.output.len() - rest.len();
+            self.sent_bytes = self.output.len() - rest.len();
             self.inner.start_send_unpin(message).map_err(io::Error::other)?;
         }
     }
