@@ -41,7 +41,7 @@ impl Account {
 pub fn read_all(path: &Path) -> Result<Vec<Account>, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
     let malformed = |line| Error::Usage(format!("{}: line {line} is not a valid account", path.display()));
-    text.lines().enumerate().map(|(at, line)| parse(line).ok_or_else(|| malformed(at + 1))).collect()
+    text.lines().enumerate().map(|(at, line)| parse_account_line(line).ok_or_else(|| malformed(at + 1))).collect()
 }
 
 /// Writes lines that [`Account::to_line`] has made.
@@ -53,7 +53,7 @@ pub fn write_lines(path: &Path, lines: &[String]) -> Result<(), Error> {
     std::fs::write(path, text).map_err(Error::file(path))
 }
 
-fn parse(line: &str) -> Option<Account> {
+fn parse_account_line(line: &str) -> Option<Account> {
     let fields: Vec<&str> = line.split('\t').collect();
     let [name, password, hash, salt, iterations, key] = fields[..] else { return None };
     let salted = Salted {
@@ -82,7 +82,7 @@ mod tests {
         let salted = Salted::derive(Hash::Sha256, &"secret".into(), b"salt".to_vec(), 1);
         let account = Account { name: "load1".into(), password: "secret".into(), salted: Some(salted) };
         let line = account.to_line().expect("the account has SCRAM keys");
-        assert_eq!(format!("{:?}", parse(&line).expect("well-formed")), format!("{account:?}"));
-        assert!(parse("load1\tsecret").is_none());
+        assert_eq!(format!("{:?}", parse_account_line(&line).expect("well-formed")), format!("{account:?}"));
+        assert!(parse_account_line("load1\tsecret").is_none());
     }
 }

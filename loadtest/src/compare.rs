@@ -105,7 +105,7 @@ fn write_pair(out: &mut String, group: &Group, before: &Series, after: &Series) 
     let (count_before, count_after) = (before.runs.len(), after.runs.len());
     push_line(out, &format!("{label}, {} (runs: {count_before} and {count_after})", group.title()));
     push_line(out, &format!("  {:<42} {:>12} {:>12} {:>10}", "median", "before", "after", "change"));
-    for figure in group.figures() {
+    for figure in group.figure_names() {
         if let (Some(before), Some(after)) = (before.median_and_range(figure), after.median_and_range(figure)) {
             push_line(out, &format_row(figure, &before, &after));
         }

@@ -94,7 +94,7 @@ pub async fn authenticate(
 ) -> Result<Option<Salted>, Error> {
     match mechanism {
         Mechanism::Plain => authenticate_plain(stream, account).await.map(|()| None),
-        Mechanism::Scram { hash, .. } => scram(stream, account, hash).await.map(Some),
+        Mechanism::Scram { hash, .. } => authenticate_scram(stream, account, hash).await.map(Some),
     }
 }
 
@@ -125,8 +125,8 @@ async fn authenticate_plain(stream: &mut Stream, account: &Account) -> Result<()
 }
 
 /// Authenticates with SCRAM (RFC 5802 §5), without channel binding.
-async fn scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Salted, Error> {
-    let client_first = format!("n={},r={}", account.name, nonce());
+async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Salted, Error> {
+    let client_first = format!("n={},r={}", account.name, next_nonce());
     send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{client_first}")).await?;
     let challenge = read_sasl_element(stream, "challenge").await?;
     let attribute = |name| challenge.split(',').find_map(|it| it.strip_prefix(name)).unwrap_or_default();
@@ -162,7 +162,7 @@ fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> 
 }
 
 /// Generates a SCRAM nonce. It only needs to be unique, because load test streams need no protection from attackers.
-fn nonce() -> String {
+fn next_nonce() -> String {
     static NEXT_NONCE: AtomicU64 = AtomicU64::new(0);
     format!("loadtest{}x{}", std::process::id(), NEXT_NONCE.fetch_add(1, Ordering::Relaxed))
 }

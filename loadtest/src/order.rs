@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SequenceTracker {
     /// One more than the highest number received.
-    next: u64,
+    next_expected: u64,
     /// Lower numbers that have not been received.
     missing: BTreeSet<u64>,
     /// The number of messages that arrived after a later one.
@@ -18,9 +18,9 @@ pub struct SequenceTracker {
 impl SequenceTracker {
     /// Records the number of a received message. Returns whether it is new.
     pub fn record(&mut self, number: u64) -> bool {
-        if number >= self.next {
-            self.missing.extend(self.next..number);
-            self.next = number + 1;
+        if number >= self.next_expected {
+            self.missing.extend(self.next_expected..number);
+            self.next_expected = number + 1;
             return true;
         }
         let is_new = self.missing.remove(&number);
@@ -33,7 +33,7 @@ impl SequenceTracker {
 
     /// How many of the first `sent` messages have not arrived.
     pub fn lost(&self, sent: u64) -> u64 {
-        self.missing.len() as u64 + sent.saturating_sub(self.next)
+        self.missing.len() as u64 + sent.saturating_sub(self.next_expected)
     }
 }
 
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn in_order_delivery_counts_no_errors() {
-        assert_eq!(tracker_with(&[0, 1, 2]), SequenceTracker { next: 3, ..SequenceTracker::default() });
+        assert_eq!(tracker_with(&[0, 1, 2]), SequenceTracker { next_expected: 3, ..SequenceTracker::default() });
         assert_eq!(tracker_with(&[0, 1, 2]).lost(3), 0);
     }
 

@@ -26,7 +26,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of scheduled messages per write. If more are due, the pair first reads its input and yields to other pairs, so that
 /// the generator does not keep an overloaded server from responding.
-const BATCH_MAX: u64 = 8;
+const BATCH_MESSAGES_MAX: u64 = 8;
 
 /// The name of the latency from sending a message to its ack.
 pub const ACK_LATENCY_NAME: &str = "acknowledged";
@@ -49,9 +49,9 @@ pub struct Pair {
     /// Notified when the schedule's clock advances or the run ends.
     wake: Arc<Notify>,
     recorder: Arc<Recorder>,
-    sent: u64,
+    sent_count: u64,
     /// The number of messages that bounced with an error.
-    bounced: u64,
+    bounced_count: u64,
     bounce_reader: ProbeReader,
     /// Set if the sender uses stream management.
     acks: Option<SenderAcks>,
@@ -69,9 +69,9 @@ struct SenderAcks {
 struct ReceivingEnd {
     stream: Stream,
     reader: ProbeReader,
-    order: SequenceTracker,
+    sequence_tracker: SequenceTracker,
     /// The number of distinct messages received.
-    received: u64,
+    received_count: u64,
     /// The scheduled send times of the messages in the last chunk read.
     sent_us: Vec<u64>,
     /// Set if the receiver uses stream management.
@@ -100,20 +100,20 @@ impl Pair {
         shared: &SharedState,
     ) -> Self {
         let SharedState { recorder, progress } = shared.clone();
-        let (reader, order) = (ProbeReader::messages(), SequenceTracker::default());
-        let (received, sent_us, counter) = (0, Vec::new(), None);
+        let (reader, sequence_tracker) = (ProbeReader::messages(), SequenceTracker::default());
+        let (received_count, sent_us, counter) = (0, Vec::new(), None);
         let incoming = ReceivingEnd {
             stream: receiver,
             reader,
-            order,
-            received,
+            sequence_tracker,
+            received_count,
             sent_us,
             counter,
             recorder: recorder.clone(),
             progress,
         };
-        let (sent, bounced, bounce_reader, acks) = (0, 0, ProbeReader::messages(), None);
-        Self { sender, incoming, writer, pacing, wake, recorder, sent, bounced, bounce_reader, acks }
+        let (sent_count, bounced_count, bounce_reader, acks) = (0, 0, ProbeReader::messages(), None);
+        Self { sender, incoming, writer, pacing, wake, recorder, sent_count, bounced_count, bounce_reader, acks }
     }
 
     /// Makes the pair use acks (XEP-0198). Both streams must have stream management enabled and must not have received any stanza yet.
@@ -133,7 +133,7 @@ impl Pair {
             self.answer_ack_requests().await?;
             let has_backlog = self.send_due().await?;
             let ended_us = self.recorder.ended_us();
-            let is_idle = !has_backlog && self.in_flight() == 0 && self.unacknowledged() == 0;
+            let is_idle = !has_backlog && self.in_flight() == 0 && self.unacked_count() == 0;
             let is_done = |ended_us| is_idle || self.is_drain_timed_out(ended_us);
             if ended_us.is_some_and(is_done) {
                 break;
@@ -149,10 +149,10 @@ impl Pair {
     }
 
     fn in_flight(&self) -> u64 {
-        self.sent.saturating_sub(self.incoming.received + self.bounced)
+        self.sent_count.saturating_sub(self.incoming.received_count + self.bounced_count)
     }
 
-    fn unacknowledged(&self) -> u64 {
+    fn unacked_count(&self) -> u64 {
         self.acks.as_ref().map_or(0, |it| it.sent_us.len() as u64)
     }
 
@@ -165,8 +165,8 @@ impl Pair {
     fn due_count(&self) -> u64 {
         let now_us = self.recorder.now_us();
         match (self.pacing, self.recorder.ended_us()) {
-            (Pacing::Window(_), Some(_)) => self.sent,
-            (Pacing::Window(window), None) => self.sent + window.saturating_sub(self.in_flight()),
+            (Pacing::Window(_), Some(_)) => self.sent_count,
+            (Pacing::Window(window), None) => self.sent_count + window.saturating_sub(self.in_flight()),
             (Pacing::Schedule(schedule), ended_us) => schedule.due_count(now_us.min(ended_us.unwrap_or(now_us))),
         }
     }
@@ -175,8 +175,8 @@ impl Pair {
     async fn send_due(&mut self) -> Result<bool, Error> {
         let (now_us, due) = (self.recorder.now_us(), self.due_count());
         let batch = match self.pacing {
-            Pacing::Window(_) => self.sent..due,
-            Pacing::Schedule(_) => self.sent..due.min(self.sent + BATCH_MAX),
+            Pacing::Window(_) => self.sent_count..due,
+            Pacing::Schedule(_) => self.sent_count..due.min(self.sent_count + BATCH_MESSAGES_MAX),
         };
         if batch.is_empty() {
             return Ok(false);
@@ -195,7 +195,7 @@ impl Pair {
         if self.acks.is_some() {
             out.extend_from_slice(stream_management::ACK_REQUEST);
         }
-        self.sent = batch.end;
+        self.sent_count = batch.end;
         self.send(&out).await?;
         Ok(batch.end < due)
     }
@@ -225,7 +225,7 @@ impl Pair {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
-        self.bounce_reader.scan(&bytes, |_| self.bounced += 1);
+        self.bounce_reader.scan(&bytes, |_| self.bounced_count += 1);
         match &mut self.acks {
             Some(acks) => acks.record_acks(&bytes, &self.recorder),
             None => Ok(()),
@@ -244,15 +244,15 @@ impl Pair {
     }
 
     fn tally(&self) -> Tally {
-        let SequenceTracker { reordered, duplicates, .. } = self.incoming.order;
-        let lost = self.incoming.order.lost(self.sent).saturating_sub(self.bounced);
+        let SequenceTracker { reordered, duplicates, .. } = self.incoming.sequence_tracker;
+        let lost = self.incoming.sequence_tracker.lost(self.sent_count).saturating_sub(self.bounced_count);
         let mut tally = Tally::default();
         tally.add("lost", lost);
         tally.add("doubled", duplicates);
         tally.add("overtaken", reordered);
-        tally.add("refused", self.bounced);
-        tally.add("unsent", self.due_count().saturating_sub(self.sent));
-        tally.add("unacknowledged", self.unacknowledged());
+        tally.add("refused", self.bounced_count);
+        tally.add("unsent", self.due_count().saturating_sub(self.sent_count));
+        tally.add("unacknowledged", self.unacked_count());
         tally
     }
 }
@@ -276,17 +276,17 @@ impl ReceivingEnd {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
-        let Self { reader, order, sent_us, counter, .. } = self;
+        let Self { reader, sequence_tracker, sent_us, counter, .. } = self;
         if let Some(counter) = counter {
             counter.scan(&bytes);
         }
         sent_us.clear();
         reader.scan(&bytes, |probe| {
-            if order.record(probe.number) {
+            if sequence_tracker.record(probe.number) {
                 sent_us.push(probe.sent_us);
             }
         });
-        self.received += self.sent_us.len() as u64;
+        self.received_count += self.sent_us.len() as u64;
         self.recorder.record(self.recorder.now_us(), self.sent_us.iter().copied());
         self.progress.add(self.sent_us.len() as u64);
         Ok(())

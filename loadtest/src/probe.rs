@@ -11,7 +11,7 @@ use memchr::memrchr;
 static BODY_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("body"));
 static STATUS_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("status"));
 /// The length of the number and the time together, each followed by a colon.
-const NUMBERS_LEN: usize = 2 * (DIGITS_PER_NUMBER + 1);
+const ENCODED_PROBE_BYTES: usize = 2 * (DIGITS_PER_NUMBER + 1);
 const DIGITS_PER_NUMBER: usize = 16;
 
 /// The sequence number and send time of one probe.
@@ -40,12 +40,12 @@ pub struct ProbeWriter {
 impl ProbeWriter {
     /// A writer of chat messages to one recipient, each padded to at least `bytes` bytes on the wire.
     pub fn messages(to: &str, bytes: usize) -> Self {
-        Self::of_type("chat", to, bytes)
+        Self::messages_of_type("chat", to, bytes)
     }
 
     /// Like `messages`, but groupchat messages to a room.
     pub fn to_room(room: &str, bytes: usize) -> Self {
-        Self::of_type("groupchat", room, bytes)
+        Self::messages_of_type("groupchat", room, bytes)
     }
 
     /// Like `messages`, but requests that publish an item to a pubsub node.
@@ -61,13 +61,13 @@ impl ProbeWriter {
         )
     }
 
-    fn of_type(kind: &str, to: &str, bytes: usize) -> Self {
+    fn messages_of_type(kind: &str, to: &str, bytes: usize) -> Self {
         Self::padded(format!("<message to='{to}' type='{kind}' id='"), String::new(), "</body></message>", bytes)
     }
 
     fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
         let marker = [open.as_bytes(), &BODY_MARKER].concat();
-        let unpadded_len = before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + NUMBERS_LEN + end.len();
+        let unpadded_len = before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + ENCODED_PROBE_BYTES + end.len();
         let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
         Self { before_id: before_id.into_bytes(), marker, suffix }
     }
@@ -130,11 +130,11 @@ impl ProbeReader {
         while let Some(found_at) = self.finder.find(&bytes[at..]) {
             let begin = at + found_at;
             let numbers = begin + self.marker.len();
-            let Some(numbers) = bytes.get(numbers..numbers + NUMBERS_LEN) else {
+            let Some(numbers) = bytes.get(numbers..numbers + ENCODED_PROBE_BYTES) else {
                 self.partial_match.extend_from_slice(&bytes[begin..]);
                 return;
             };
-            if let Some(probe) = parse(numbers) {
+            if let Some(probe) = parse_probe(numbers) {
                 on_probe(probe);
             }
             at = begin + self.marker.len();
@@ -147,11 +147,11 @@ impl ProbeReader {
     }
 }
 
-fn parse(numbers: &[u8]) -> Option<Probe> {
+fn parse_probe(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
     Some(Probe {
         number: number(&numbers[..DIGITS_PER_NUMBER])?,
-        sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..NUMBERS_LEN - 1])?,
+        sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..ENCODED_PROBE_BYTES - 1])?,
     })
 }
 

@@ -115,7 +115,7 @@ impl Processes {
         let (mut tree, mut pending) = (BTreeSet::new(), self.pids.clone());
         while let Some(pid) = pending.pop() {
             if tree.insert(pid) {
-                pending.extend(children(pid));
+                pending.extend(child_pids(pid));
             }
         }
         tree
@@ -123,14 +123,14 @@ impl Processes {
 }
 
 /// The children of a process. Linux lists each child under the thread that started it.
-fn children(pid: u32) -> Vec<u32> {
+fn child_pids(pid: u32) -> Vec<u32> {
     let Ok(tasks) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
     let texts = tasks.flatten().filter_map(|task| std::fs::read_to_string(task.path().join("children")).ok());
     texts.flat_map(|text| text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect::<Vec<_>>()).collect()
 }
 
 fn usage(pid: u32) -> Result<Usage, Error> {
-    let stat = read(&format!("/proc/{pid}/stat"))?;
+    let stat = read_proc_file(&format!("/proc/{pid}/stat"))?;
     // The name in parentheses may contain spaces. `state` is the first field after it. `utime`, `stime`, `cutime` and `cstime` (the last
     // two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
@@ -155,7 +155,7 @@ fn context_switches(pid: u32) -> Result<u64, Error> {
 }
 
 fn memory_bytes(pid: u32) -> Result<u64, Error> {
-    Ok(field_value(&read(&format!("/proc/{pid}/smaps_rollup"))?, "Pss:") * 1024)
+    Ok(field_value(&read_proc_file(&format!("/proc/{pid}/smaps_rollup"))?, "Pss:") * 1024)
 }
 
 /// The number in the line that begins with `name`.
@@ -164,7 +164,7 @@ pub fn field_value(text: &str, name: &str) -> u64 {
     line.split_whitespace().next().and_then(|number| number.parse().ok()).unwrap_or_default()
 }
 
-fn read(path: &str) -> Result<String, Error> {
+fn read_proc_file(path: &str) -> Result<String, Error> {
     std::fs::read_to_string(path).map_err(Error::file(Path::new(path)))
 }
 

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The interval between progress updates.
-pub const INTERVAL: Duration = Duration::from_secs(1);
+pub const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The progress of one process's tasks in the current stage.
 #[derive(Debug, Default)]
@@ -69,7 +69,7 @@ impl Progress {
 
     /// Calls the callback with a snapshot every second, forever.
     pub async fn report_periodically(&self, mut report: impl FnMut(Snapshot)) -> Infallible {
-        let mut interval = tokio::time::interval(INTERVAL);
+        let mut interval = tokio::time::interval(REPORT_INTERVAL);
         loop {
             interval.tick().await;
             report(self.snapshot());
@@ -118,7 +118,7 @@ impl StatusLine {
     pub fn show(&mut self, snapshot: Snapshot) {
         let now = Instant::now();
         let (before, last) = &self.last_update;
-        if now - *before < INTERVAL / 2 && last.stage == snapshot.stage {
+        if now - *before < REPORT_INTERVAL / 2 && last.stage == snapshot.stage {
             return;
         }
         // A stage that has just started has no rate yet.

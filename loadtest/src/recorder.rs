@@ -16,7 +16,7 @@ pub struct Recorder {
     /// The bounds of the measurement window, in microseconds of the clock; `u64::MAX` until known.
     from_us: AtomicU64,
     until_us: AtomicU64,
-    recorded: Mutex<Measurements>,
+    measurements: Mutex<Measurements>,
 }
 
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ struct Measurements {
 impl Default for Recorder {
     fn default() -> Self {
         let unknown = || AtomicU64::new(u64::MAX);
-        Self { started_at: Instant::now(), from_us: unknown(), until_us: unknown(), recorded: Mutex::default() }
+        Self { started_at: Instant::now(), from_us: unknown(), until_us: unknown(), measurements: Mutex::default() }
     }
 }
 
@@ -67,7 +67,7 @@ impl Recorder {
         if now_us < window.start {
             return;
         }
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);
         let mut count = 0;
         for scheduled_us in scheduled_us {
             count += 1;
@@ -87,7 +87,7 @@ impl Recorder {
     /// Records latencies under `name` without counting events. Only those scheduled within the measurement window are recorded.
     pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
         let window = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);
         for scheduled_us in scheduled_us.into_iter().filter(|scheduled_us| window.contains(scheduled_us)) {
             recorded.named_latencies.entry(name).or_default().record(now_us.saturating_sub(scheduled_us));
         }
@@ -95,7 +95,7 @@ impl Recorder {
 
     /// Takes the recorded measurements, leaving the recorder empty.
     pub fn take_tally(&self) -> Tally {
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);
         let Measurements { latencies, named_latencies, timeline } = std::mem::take(&mut *recorded);
         let named = named_latencies.into_iter().map(|(name, latencies)| (name.to_owned(), latencies)).collect();
         Tally { latencies, named, timeline, ..Tally::default() }

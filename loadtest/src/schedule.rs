@@ -60,12 +60,12 @@ impl PairSchedule {
 mod tests {
     use super::*;
 
-    const SLOW: Schedule = Schedule { start_us: 500, tick_us: 1000, rate: 300, pairs: 7 };
-    const FAST: Schedule = Schedule { start_us: 0, tick_us: 250, rate: 100_003, pairs: 64 };
+    const SLOW_SCHEDULE: Schedule = Schedule { start_us: 500, tick_us: 1000, rate: 300, pairs: 7 };
+    const FAST_SCHEDULE: Schedule = Schedule { start_us: 0, tick_us: 250, rate: 100_003, pairs: 64 };
 
     #[test]
     fn message_becomes_due_at_its_scheduled_tick() {
-        for schedule in [SLOW, FAST] {
+        for schedule in [SLOW_SCHEDULE, FAST_SCHEDULE] {
             for number in 0..5_000 {
                 let scheduled_us = schedule.scheduled_us(number);
                 assert!(schedule.due_count(scheduled_us) > number, "message {number} of {schedule:?}");
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn schedule_matches_the_rate_exactly() {
-        for schedule in [SLOW, FAST] {
+        for schedule in [SLOW_SCHEDULE, FAST_SCHEDULE] {
             for seconds in [1, 60, 3600] {
                 let last_tick_us = schedule.start_us + seconds * SECOND_US - schedule.tick_us;
                 assert_eq!(schedule.due_count(last_tick_us), schedule.rate * seconds);
@@ -88,12 +88,12 @@ mod tests {
 
     #[test]
     fn nothing_is_due_before_the_start() {
-        assert_eq!((SLOW.due_count(0), SLOW.due_count(499), SLOW.due_count(500)), (0, 0, 1));
+        assert_eq!((SLOW_SCHEDULE.due_count(0), SLOW_SCHEDULE.due_count(499), SLOW_SCHEDULE.due_count(500)), (0, 0, 1));
     }
 
     #[test]
     fn per_pair_schedules_add_up_to_the_whole_schedule() {
-        for schedule in [SLOW, FAST] {
+        for schedule in [SLOW_SCHEDULE, FAST_SCHEDULE] {
             for now_us in (0..2_000_000).step_by(3_333) {
                 let due_per_pair = (0..schedule.pairs).map(|pair| schedule.for_pair(pair).due_count(now_us));
                 assert_eq!(due_per_pair.sum::<u64>(), schedule.due_count(now_us));
@@ -105,8 +105,8 @@ mod tests {
 
     #[test]
     fn one_second_stall_makes_one_second_of_messages_due() {
-        let (before, after) = (FAST.due_count(1_000_000), FAST.due_count(2_000_000));
-        assert_eq!(after - before, FAST.rate);
-        assert_eq!(FAST.scheduled_us(before), 1_000_250);
+        let (before, after) = (FAST_SCHEDULE.due_count(1_000_000), FAST_SCHEDULE.due_count(2_000_000));
+        assert_eq!(after - before, FAST_SCHEDULE.rate);
+        assert_eq!(FAST_SCHEDULE.scheduled_us(before), 1_000_250);
     }
 }

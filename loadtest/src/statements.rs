@@ -4,15 +4,15 @@ use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-const METRIC: &str = "vesta_database_statements_total ";
-const TIMEOUT: Duration = Duration::from_secs(30);
+const STATEMENTS_METRIC_PREFIX: &str = "vesta_database_statements_total ";
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The statements that the node has sent since it started.
 pub fn count(address: SocketAddr) -> io::Result<u64> {
-    let (mut connection, mut response) = (TcpStream::connect_timeout(&address, TIMEOUT)?, String::new());
-    connection.set_read_timeout(Some(TIMEOUT))?;
+    let (mut connection, mut response) = (TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?, String::new());
+    connection.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
     connection.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
     connection.read_to_string(&mut response)?;
-    let value = response.lines().find_map(|line| line.strip_prefix(METRIC)?.parse().ok());
-    value.ok_or_else(|| io::Error::other(format!("{address} has no metric {}", METRIC.trim_end())))
+    let value = response.lines().find_map(|line| line.strip_prefix(STATEMENTS_METRIC_PREFIX)?.parse().ok());
+    value.ok_or_else(|| io::Error::other(format!("{address} has no metric {}", STATEMENTS_METRIC_PREFIX.trim_end())))
 }

@@ -13,12 +13,12 @@ use crate::error::Error;
 /// Ticks at fixed times until it is dropped.
 #[derive(Debug)]
 pub struct Ticker {
-    shared: Arc<Shared>,
+    shared: Arc<TickerState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct TickerState {
     ticked: Notify,
     is_stopped: AtomicBool,
 }
@@ -29,7 +29,7 @@ impl Ticker {
     /// # Errors
     /// The thread cannot be spawned.
     pub fn start(first: Instant, period: Duration) -> Result<Self, Error> {
-        let shared = Arc::<Shared>::default();
+        let shared = Arc::<TickerState>::default();
         let thread_shared = shared.clone();
         let thread = thread::Builder::new().name("ticker".into()).spawn(move || thread_shared.run(first, period));
         Ok(Self { shared, thread: Some(thread.map_err(Error::system("a thread"))?) })
@@ -41,7 +41,7 @@ impl Ticker {
     }
 }
 
-impl Shared {
+impl TickerState {
     fn run(&self, first: Instant, period: Duration) {
         let mut next = first;
         while !self.is_stopped.load(Ordering::Relaxed) {

@@ -39,9 +39,9 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 /// How long the server may take for one page.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of sender and receiver pairs that fill an archive.
-const WRITERS: usize = 8;
+const CONCURRENT_WRITERS: usize = 8;
 /// The number of messages that each sender has in flight.
-const WINDOW: u64 = 100;
+const IN_FLIGHT_MESSAGES_MAX: u64 = 100;
 /// The page size for reading a whole archive. A server may return fewer messages.
 const SCAN_PAGE_SIZE: u32 = 250;
 /// The names of the measured positions in reports.
@@ -161,7 +161,7 @@ impl Archive {
     /// Sends messages from the first account to the second until `progress` is complete.
     async fn fill(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
         let shared = SharedState { recorder: Arc::default(), progress: progress.clone() };
-        let wakers: [Arc<Notify>; WRITERS] = Default::default();
+        let wakers: [Arc<Notify>; CONCURRENT_WRITERS] = Default::default();
         let mut pairs = Vec::new();
         for (number, waker) in wakers.iter().enumerate() {
             let resource = format!("archive{number}");
@@ -169,7 +169,7 @@ impl Archive {
             let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
             send_initial_presence(&mut receiver, &jid).await?;
             let writer = ProbeWriter::messages(jid.as_str(), self.size);
-            pairs.push(Pair::new(sender, receiver, writer, Pacing::Window(WINDOW), waker.clone(), &shared).run());
+            pairs.push(Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), &shared).run());
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
@@ -253,15 +253,15 @@ struct Page {
 
 /// Requests a page of the account's own archive (XEP-0313 §4) and waits until it is complete.
 async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) -> Result<Page, Error> {
-    const ID: &str = "page";
+    const QUERY_ID: &str = "page";
     let query = Query { page: Some(rsm::Request { max: Some(messages_max), position }), ..Query::default() };
-    stream.send(&Envelope::iq(IqType::Set, ID, Some(&query.to_element()))).await?;
+    stream.send(&Envelope::iq(IqType::Set, QUERY_ID, Some(&query.to_element()))).await?;
     let mut messages = 0;
     loop {
         let item = timeout(PAGE_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a page"))??;
         match &item {
             Item::Stanza(Envelope { kind: StanzaType::Message(_), .. }) => messages += 1,
-            Item::Stanza(stanza) if stanza.id.as_deref() == Some(ID) => {
+            Item::Stanza(stanza) if stanza.id.as_deref() == Some(QUERY_ID) => {
                 let payload = stanza.payload_element().ok().flatten();
                 let fin = payload.and_then(|payload| Fin::parse(&payload).ok());
                 let fin = fin.filter(|_| stanza.kind == StanzaType::Iq(IqType::Result));

@@ -77,9 +77,9 @@ pub(super) struct Participant {
     speaker_count: u64,
     window: u64,
     /// The number of messages scheduled so far, across all speakers.
-    scheduled: u64,
+    scheduled_count: u64,
     /// The number of messages received or no longer expected.
-    received: u64,
+    received_count: u64,
     /// Tracks the message order of each speaker, keyed by the speaker's index.
     sequence_trackers: HashMap<u64, SequenceTracker>,
     /// A hash of all message numbers in order of arrival.
@@ -103,8 +103,8 @@ impl Participant {
             index,
             speaker_count,
             window,
-            scheduled: 0,
-            received: 0,
+            scheduled_count: 0,
+            received_count: 0,
             sequence_trackers: HashMap::new(),
             arrival_hash: DefaultHasher::new(),
             writer,
@@ -115,13 +115,13 @@ impl Participant {
     }
 
     async fn run(mut self, messages: u64, progress: &Progress) -> Result<Self, Error> {
-        let first = self.scheduled;
-        self.scheduled += messages;
-        let mut due: Vec<u64> = (first..self.scheduled.min(first + self.window)).collect();
-        while self.received < self.scheduled {
+        let first = self.scheduled_count;
+        self.scheduled_count += messages;
+        let mut due: Vec<u64> = (first..self.scheduled_count.min(first + self.window)).collect();
+        while self.received_count < self.scheduled_count {
             self.send_due(&due).await?;
             let Ok(bytes) = timeout(READ_TIMEOUT, self.stream.read_raw()).await else {
-                self.received = self.scheduled;
+                self.received_count = self.scheduled_count;
                 break;
             };
             let new_numbers = self.handle_input(&bytes?)?;
@@ -135,7 +135,7 @@ impl Participant {
     async fn send_due(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
         for number in
-            due.iter().filter(|number| **number < self.scheduled && *number % self.speaker_count == self.index)
+            due.iter().filter(|number| **number < self.scheduled_count && *number % self.speaker_count == self.index)
         {
             self.writer.write(&mut out, Probe { number: *number, sent_us: self.recorder.now_us() });
         }
@@ -161,16 +161,16 @@ impl Participant {
                 sent_us.push(probe.sent_us);
             }
         });
-        self.received += numbers.len() as u64;
+        self.received_count += numbers.len() as u64;
         self.recorder.record(self.recorder.now_us(), sent_us);
         Ok(numbers)
     }
 
     fn add_to(&self, tally: &mut Tally) {
         let empty = SequenceTracker::default();
-        for index in 0..self.speaker_count.min(self.scheduled) {
+        for index in 0..self.speaker_count.min(self.scheduled_count) {
             let order = self.sequence_trackers.get(&index).unwrap_or(&empty);
-            let sent = (self.scheduled + self.speaker_count - 1 - index) / self.speaker_count;
+            let sent = (self.scheduled_count + self.speaker_count - 1 - index) / self.speaker_count;
             tally.add("lost", order.lost(sent));
             tally.add("doubled", order.duplicates);
             tally.add("overtaken", order.reordered);

@@ -39,7 +39,7 @@ use crate::ticker::Ticker;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The number of pairs that each process connects concurrently.
-const CONCURRENCY: usize = 16;
+const CONCURRENT_CONNECTS: usize = 16;
 /// The default duration of an open-loop measurement.
 const OPEN_LOOP_SECONDS: u64 = 20;
 /// The warm-up of a timed run, as a fraction of its duration.
@@ -203,11 +203,11 @@ impl Chat {
         if let Some(relay) = self.relay {
             let target = Target::new(self.common.target.with_relay(relay))?;
             let connect = |number| connect_to_relay(&target, number);
-            return for_each(numbers, CONCURRENCY, &worker.progress, connect).await;
+            return for_each(numbers, CONCURRENT_CONNECTS, &worker.progress, connect).await;
         }
         let (target, accounts) = self.common.load()?;
         let connect = |pair_accounts| self.connect(&target, pair_accounts, remote);
-        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENCY, &worker.progress, connect).await
+        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENT_CONNECTS, &worker.progress, connect).await
     }
 
     async fn connect(

@@ -55,7 +55,7 @@ impl Scenario for Day {
         let next_turn = |due_us| {
             let sender = numbers.start + random.below(numbers.len());
             let contact = self.size.contacts_of(sender).nth(random.below(self.size.contacts)).unwrap_or(sender);
-            (sender, stanzas::turn(&population.jid(contact), due_us))
+            (sender, stanzas::typing_and_chat_message(&population.jid(contact), due_us))
         };
         fleet.send_paced(turns, Duration::from_secs(self.seconds.into()) / turns.max(1), next_turn).await;
         worker.wait_at(Barrier::Connected).await?;

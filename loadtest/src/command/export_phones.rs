@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::phones::{PopulationArguments, stanzas};
 
 const PASSWORD: &str = "loadtest";
-const ITERATIONS: u32 = 10_000;
+const SCRAM_ITERATIONS: u32 = 10_000;
 
 /// Arguments of the `export-phones` command.
 #[derive(Debug, Args)]
@@ -40,7 +40,7 @@ impl ExportPhones {
         self.size.check()?;
         // All accounts share one salt, so that the keys are derived only once.
         let keys = [(Hash::Sha1, "SCRAM-SHA-1"), (Hash::Sha256, "SCRAM-SHA-256"), (Hash::Sha512, "SCRAM-SHA-512")]
-            .map(|(hash, mechanism)| (mechanism, Salted::derive(hash, &PASSWORD.into(), vec![1; 16], ITERATIONS)));
+            .map(|(hash, mechanism)| (mechanism, Salted::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS)));
         let account = |number| Account {
             name: format!("phone{number}"),
             password: PASSWORD.into(),
@@ -48,7 +48,7 @@ impl ExportPhones {
         };
         let lines: Vec<_> = (0..self.size.users).filter_map(|number| account(number).to_line()).collect();
         account::write_lines(&self.accounts, &lines)?;
-        self.write(&keys.map(|(mechanism, salted)| credentials(mechanism, &salted)).concat())
+        self.write(&keys.map(|(mechanism, salted)| credentials_xml(mechanism, &salted)).concat())
             .map_err(Error::file(&self.out))
     }
 
@@ -61,7 +61,7 @@ impl ExportPhones {
                 write!(out, "<item jid='phone{contact}@{domain}' subscription='both'/>")?;
             }
             write!(out, "</query><pubsub xmlns='{}'>", ns::PUBSUB)?;
-            for (node, item) in stanzas::personal_items(&self.size.rooms_of(number, domain)[0].0) {
+            for (node, item) in stanzas::pep_items(&self.size.rooms_of(number, domain)[0].0) {
                 write!(out, "<items node='{node}'>{item}</items>")?;
             }
             writeln!(out, "</pubsub></user>")?;
@@ -71,12 +71,12 @@ impl ExportPhones {
     }
 }
 
-fn credentials(mechanism: &str, salted: &Salted) -> String {
+fn credentials_xml(mechanism: &str, salted: &Salted) -> String {
     let keys = Keys::from_salted_password(salted.hash, &salted.password);
     let [salt, server, stored] =
         [&salted.salt[..], keys.server_key.expose(), keys.stored_key.expose()].map(encode_base64);
     format!(
-        "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='{mechanism}'><iter-count>{ITERATIONS}</iter-count>\
+        "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='{mechanism}'><iter-count>{SCRAM_ITERATIONS}</iter-count>\
          <salt>{salt}</salt><server-key>{server}</server-key><stored-key>{stored}</stored-key></scram-credentials>"
     )
 }

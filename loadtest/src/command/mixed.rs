@@ -143,8 +143,8 @@ struct SimulatedUser {
     recorder: Arc<Recorder>,
     /// The time of the last login. Probes sent before it are not measured, because they were delayed while the user was offline.
     logged_in_us: u64,
-    messages: ProbeReader,
-    presences: ProbeReader,
+    message_reader: ProbeReader,
+    presence_reader: ProbeReader,
     tally: Tally,
 }
 
@@ -166,8 +166,8 @@ impl SimulatedUser {
             random,
             logged_in_us: recorder.now_us(),
             recorder,
-            messages: ProbeReader::messages(),
-            presences: ProbeReader::presences(),
+            message_reader: ProbeReader::messages(),
+            presence_reader: ProbeReader::presences(),
             tally: Tally::default(),
         }
     }
@@ -209,7 +209,7 @@ impl SimulatedUser {
     }
 
     fn handle_input(&mut self, bytes: &[u8]) {
-        let Self { messages, presences, recorder, tally, logged_in_us, .. } = self;
+        let Self { message_reader, presence_reader, recorder, tally, logged_in_us, .. } = self;
         let (now_us, own_number) = (recorder.now_us(), self.user.number as u64);
         let mut count = |name, probe: Probe| {
             if probe.number != own_number && probe.sent_us >= *logged_in_us {
@@ -217,8 +217,8 @@ impl SimulatedUser {
                 recorder.record(now_us, [probe.sent_us]);
             }
         };
-        messages.scan(bytes, |probe| count("messages_received", probe));
-        presences.scan(bytes, |probe| count("presences_received", probe));
+        message_reader.scan(bytes, |probe| count("messages_received", probe));
+        presence_reader.scan(bytes, |probe| count("presences_received", probe));
     }
 
     async fn send_message(&mut self, due: Instant) -> Result<(), Error> {
@@ -249,7 +249,7 @@ impl SimulatedUser {
         self.user.stream.send_raw([ROSTER_GET, "<presence/>"].concat().as_bytes()).await?;
         self.logged_in_us = self.recorder.now_us();
         self.tally.add("logins", 1);
-        (self.messages, self.presences) = (ProbeReader::messages(), ProbeReader::presences());
+        (self.message_reader, self.presence_reader) = (ProbeReader::messages(), ProbeReader::presences());
         Ok(self)
     }
 }

@@ -58,7 +58,7 @@ impl Scenario for Morning {
         let mut random = Random::new(1, numbers.start as u64);
         let chat = fleet.send_paced(u32::MAX, BYSTANDER_INTERVAL, |due_us| {
             let sender = numbers.start + random.below(self.bystanders - 1);
-            (sender, stanzas::turn(&population.jid(sender + 1), due_us))
+            (sender, stanzas::typing_and_chat_message(&population.jid(sender + 1), due_us))
         });
         tokio::select! {
             outcome = fleet.log_in(numbers.start + self.bystanders..numbers.end, self.at_once) => outcome?,

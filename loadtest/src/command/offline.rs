@@ -98,7 +98,7 @@ impl Scenario for Offline {
             for_each(senders, concurrency, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
         worker.wait_at(Barrier::Begin).await?;
         progress.begin_stage("fetching", messages);
-        let fetch = |recipient| self.fetch(&context, recipient);
+        let fetch = |recipient| self.receive_offline_messages(&context, recipient);
         let fetched = for_each(recipients, self.at_once, &hidden_progress, fetch).await?;
         worker.wait_at(Barrier::End).await?;
         let mut tally = context.recorder.take_tally();
@@ -160,7 +160,7 @@ impl Offline {
             }
             out.extend(counter.take_pending_ack().unwrap_or_default());
             stream.send_raw(&out).await?;
-            let bytes = read(&mut stream, "an acknowledgement").await?;
+            let bytes = read_with_timeout(&mut stream, "an acknowledgement").await?;
             bounces.scan(&bytes, |_| bounced += 1);
             let newly_acked = u64::from(counter.scan(&bytes));
             let until = acknowledged + newly_acked;
@@ -176,7 +176,7 @@ impl Offline {
     }
 
     /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
-    async fn fetch(&self, context: &TaskContext<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
+    async fn receive_offline_messages(&self, context: &TaskContext<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
         let TaskContext { target, recorder, progress } = context;
         let Recipient { account, bounced } = recipient;
         let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;
@@ -194,7 +194,7 @@ impl Offline {
         let expected = self.messages_each - bounced;
         let mut is_waiting = expected > 0;
         while is_waiting {
-            match read(&mut stream, "a message").await {
+            match read_with_timeout(&mut stream, "a message").await {
                 Ok(bytes) => is_waiting = count_received(&bytes) < expected,
                 // The remaining messages are lost.
                 Err(Error::TimedOut(_)) => is_waiting = false,
@@ -202,7 +202,7 @@ impl Offline {
             }
         }
         stream.end().await?;
-        while let Ok(bytes) = read(&mut stream, "the end").await {
+        while let Ok(bytes) = read_with_timeout(&mut stream, "the end").await {
             count_received(&bytes);
         }
         let mut tally = Tally::default();
@@ -215,7 +215,7 @@ impl Offline {
 }
 
 /// Reads the next bytes. The result is never empty: a closed connection is an error.
-async fn read(stream: &mut Stream, expected: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
+async fn read_with_timeout(stream: &mut Stream, expected: &'static str) -> Result<impl Deref<Target = [u8]>, Error> {
     let bytes = timeout(READ_TIMEOUT, stream.read_raw()).await.map_err(|_| Error::TimedOut(expected))??;
     match bytes.is_empty() {
         true => Err(vesta_client::Error::Closed.into()),

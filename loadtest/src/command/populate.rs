@@ -43,8 +43,8 @@ impl Scenario for Populate {
                 let mut phone = Phone::connect(&population, number).await?;
                 let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
                 phone.send(self.size.contacts_of(number).map(presence).collect()).await?;
-                let items = stanzas::personal_items(&self.size.rooms_of(number, domain)[0].0);
-                phone.request(items.iter().map(|(node, item)| stanzas::publish(node, item)).collect()).await?;
+                let items = stanzas::pep_items(&self.size.rooms_of(number, domain)[0].0);
+                phone.request(items.iter().map(|(node, item)| stanzas::publish_iq(node, item)).collect()).await?;
                 phone.log_out().await
             };
             progress.begin_stage("making contacts", numbers.len() as u64);

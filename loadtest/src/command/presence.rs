@@ -111,7 +111,7 @@ struct Member {
     /// The number of this user's own presence changes.
     rounds: u64,
     /// The number of presences received or no longer expected.
-    received: u64,
+    received_count: u64,
     /// Tracks the presence order of each sender, by position in the contact group.
     sequence_trackers: Vec<SequenceTracker>,
     writer: ProbeWriter,
@@ -126,7 +126,7 @@ impl Member {
             position: position as u64,
             contacts: contacts as u64,
             rounds: 0,
-            received: 0,
+            received_count: 0,
             sequence_trackers: vec![SequenceTracker::default(); contacts + 1],
             writer: ProbeWriter::presences(),
             reader: ProbeReader::presences(),
@@ -141,9 +141,9 @@ impl Member {
             self.writer.write(&mut out, Probe { number, sent_us: self.recorder.now_us() });
             self.user.stream.send_raw(&out).await?;
             self.rounds += 1;
-            while self.received < self.contacts * self.rounds {
+            while self.received_count < self.contacts * self.rounds {
                 let Ok(bytes) = timeout(READ_TIMEOUT, self.user.stream.read_raw()).await else {
-                    self.received = self.contacts * self.rounds;
+                    self.received_count = self.contacts * self.rounds;
                     break;
                 };
                 progress.add(self.handle_input(&bytes?)?);
@@ -167,7 +167,7 @@ impl Member {
             }
         });
         let count = sent_us.len() as u64;
-        self.received += count;
+        self.received_count += count;
         self.recorder.record(self.recorder.now_us(), sent_us);
         Ok(count)
     }

@@ -20,7 +20,7 @@ use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Concurrent logins.
-const CONCURRENCY: usize = 8;
+const CONCURRENT_SUBSCRIBES: usize = 8;
 
 #[derive(Debug, Args)]
 pub struct Pubsub {
@@ -49,7 +49,7 @@ pub struct Pubsub {
     service: Option<String>,
 }
 
-async fn request(stream: &mut Stream, service: &Jid, verb: Element) -> Result<(), Error> {
+async fn send_pubsub_request(stream: &mut Stream, service: &Jid, verb: Element) -> Result<(), Error> {
     let pubsub = Element::new(ns::PUBSUB, "pubsub").with_child(verb);
     stream.send(&Envelope::iq(IqType::Set, "pubsub", Some(&pubsub)).with_to(service.clone())).await?;
     wait_for_stanza(stream, "a pubsub result", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
@@ -83,9 +83,9 @@ impl Scenario for Pubsub {
                 let (mut stream, jid) = log_in(&target, account, self.common.mechanism, "pubsub").await?;
                 stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
                 if index == 0 {
-                    request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node)).await?;
+                    send_pubsub_request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node)).await?;
                 }
-                request(
+                send_pubsub_request(
                     &mut stream,
                     &service,
                     Element::new(ns::PUBSUB, "subscribe").with("node", &node).with("jid", jid.bare_str()),
@@ -95,7 +95,7 @@ impl Scenario for Pubsub {
                 Ok::<_, Error>(Participant::new(stream, (index, 1), self.window, writer, recorder.clone()))
             };
             subscribers.push(Box::pin(subscribe(0)).await?);
-            subscribers.extend(for_each(1..size, CONCURRENCY, &progress, subscribe).await?);
+            subscribers.extend(for_each(1..size, CONCURRENT_SUBSCRIBES, &progress, subscribe).await?);
         }
         worker.wait_at(Barrier::Connected).await?;
         let subscribers = exchange_messages(subscribers, self.warm_up, "warming up", &progress).await?;

@@ -34,7 +34,7 @@ use crate::target::Target;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// The number of rooms that each process fills concurrently, and of occupants that join one room concurrently.
-const CONCURRENCY: usize = 8;
+const SETUP_CONCURRENCY: usize = 8;
 
 /// Arguments of the `rooms` command.
 #[derive(Debug, Args)]
@@ -91,7 +91,7 @@ impl Scenario for Rooms {
             self.populate_room(&target, room, accounts, &recorder, &progress)
         };
         let hidden_progress = Progress::default();
-        let occupants = for_each(rooms, CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
+        let occupants = for_each(rooms, SETUP_CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
         worker.wait_at(Barrier::Connected).await?;
         let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
         worker.wait_at(Barrier::Begin).await?;
@@ -118,7 +118,7 @@ impl Scenario for Rooms {
         let report = with_phase(report, "entered", join_count, &run.cost_between(Barrier::Start, Barrier::Connected));
         // Omit `speakers` unless it is set, so that reports stay comparable with those that lack the field.
         let report = match self.speakers {
-            Some(_) => report.with("speakers", self.speakers()),
+            Some(_) => report.with("speakers", self.speaker_count()),
             None => report,
         };
         let counts = ["lost", "doubled", "overtaken", "disordered"];
@@ -128,7 +128,7 @@ impl Scenario for Rooms {
 
 impl Rooms {
     /// The number of speakers in each room. They are the first occupants.
-    fn speakers(&self) -> usize {
+    fn speaker_count(&self) -> usize {
         self.speakers.map_or(self.occupants, |speakers| speakers.get().min(self.occupants))
     }
 
@@ -158,7 +158,7 @@ impl Rooms {
             Ok::<_, Error>(())
         };
         Box::pin(join_occupant(0)).await?;
-        for_each(1..accounts.len(), CONCURRENCY, &Progress::default(), join_occupant).await?;
+        for_each(1..accounts.len(), SETUP_CONCURRENCY, &Progress::default(), join_occupant).await?;
         all_joined.send_replace(true);
         let mut drain_tasks = drain_tasks.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut streams = Vec::with_capacity(accounts.len());
@@ -168,7 +168,7 @@ impl Rooms {
         streams.sort_by_key(|(index, _)| *index);
         let occupant = |(index, stream)| {
             let writer = ProbeWriter::to_room(address.as_str(), self.bytes);
-            Participant::new(stream, (index, self.speakers()), self.window, writer, recorder.clone())
+            Participant::new(stream, (index, self.speaker_count()), self.window, writer, recorder.clone())
         };
         Ok(streams.into_iter().map(occupant).collect())
     }

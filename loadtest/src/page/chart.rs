@@ -13,7 +13,7 @@ pub const X_RANGE: (f64, f64) = (44.0, 376.0);
 /// The range of the vertical axis. Values grow upwards, while SVG coordinates grow downwards.
 pub const Y_RANGE: (f64, f64) = (204.0, 10.0);
 /// The number of colours in the style sheet.
-const COLOURS: usize = 8;
+const COLOUR_COUNT: usize = 8;
 
 /// A line chart.
 pub struct Chart {
@@ -49,7 +49,7 @@ pub struct Line {
 
 /// The CSS class that sets a colour and, for lines, a dash pattern.
 pub fn colour_class(colour: usize) -> String {
-    format!("c{}", colour % COLOURS)
+    format!("c{}", colour % COLOUR_COUNT)
 }
 
 impl Display for Chart {

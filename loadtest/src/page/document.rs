@@ -32,8 +32,8 @@ impl Display for Document<'_> {
             "<meta name=\"color-scheme\" content=\"light dark\">\n<style>\n{STYLE}</style></head>\n<body><main>"
         )?;
         writeln!(out, "<h1>{title}</h1>\n<p>{} runs of {} scenarios.</p>", self.run_count, self.groups.len())?;
-        writeln!(out, "{}", tables::environments(&self.groups))?;
-        if let Some(overview) = tables::overview(&self.groups) {
+        writeln!(out, "{}", tables::environment_table(&self.groups))?;
+        if let Some(overview) = tables::overview_table(&self.groups) {
             writeln!(out, "{overview}")?;
         }
         let labels = tables::labels(&self.groups);
@@ -51,7 +51,7 @@ fn write_group(out: &mut fmt::Formatter<'_>, group: &Group, labels: &[&str]) -> 
     if let Some(bars) = plots::cost_chart(group, labels) {
         write!(out, "{bars}")?;
     }
-    for plot in [plots::latencies, plots::acknowledgements, plots::timeline] {
+    for plot in [plots::latency_chart, plots::ack_latency_chart, plots::timeline_chart] {
         if let Some(chart) = plot(group, labels) {
             write!(out, "{chart}")?;
         }

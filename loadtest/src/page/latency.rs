@@ -12,7 +12,7 @@ pub const PERCENTILES: [(f64, &str); 5] =
 const MERGE_DISTANCE: f64 = 0.01;
 
 /// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any order.
-pub fn curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
+pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
     let mut buckets: Vec<(f64, f64)> = histograms.into_iter().flatten().filter(|(_, count)| *count > 0.0).collect();
     buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
     let total: f64 = buckets.iter().map(|(_, count)| count).sum();
@@ -46,14 +46,14 @@ mod tests {
 
     #[test]
     fn latency_curve_rises_from_min_to_max_over_log_percentiles() {
-        let points = curve([vec![(10.0, 9.0), (1.0, 900.0)], vec![(5.0, 90.0), (100.0, 1.0)]]);
+        let points = percentile_curve([vec![(10.0, 9.0), (1.0, 900.0)], vec![(5.0, 90.0), (100.0, 1.0)]]);
         let rounded: Vec<_> = points.iter().map(|(x, y)| ((x * 10.0).round() / 10.0, *y)).collect();
         assert_eq!(rounded, [(0.0, 1.0), (1.0, 5.0), (2.0, 10.0), (3.0, 100.0)]);
     }
 
     #[test]
     fn empty_histograms_give_no_curve() {
-        assert!(curve([vec![], vec![(1.0, 0.0)]]).is_empty());
-        assert_eq!(curve([vec![(2.0, 1.0)]]), [(0.0, 2.0)]);
+        assert!(percentile_curve([vec![], vec![(1.0, 0.0)]]).is_empty());
+        assert_eq!(percentile_curve([vec![(2.0, 1.0)]]), [(0.0, 2.0)]);
     }
 }

@@ -20,8 +20,8 @@ impl<'a> Markdown<'a> {
 
 impl Display for Markdown<'_> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_table(out, &tables::environments(&self.groups))?;
-        if let Some(overview) = tables::overview(&self.groups) {
+        write_table(out, &tables::environment_table(&self.groups))?;
+        if let Some(overview) = tables::overview_table(&self.groups) {
             write_table(out, &overview)?;
         }
         for group in &self.groups {

@@ -12,7 +12,7 @@ const LOG_SCALE_RATIO: f64 = 20.0;
 /// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
 pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
     const COST_FIGURES: [(&str, &str); 2] = [
-        (figure::CPU, "CPU seconds of the server per 100,000 events"),
+        (figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events"),
         ("bytes_per_session", "Memory of the server per session, in bytes"),
     ];
     let chart_for = |(figure, caption)| bar_chart(group, labels, figure, caption);
@@ -22,19 +22,19 @@ pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
 fn bar_chart(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
     let bar = |series: &Series| {
         let value = series.median_and_range(figure)?;
-        Some(Bar { label: series.label.to_owned(), colour: colour(series, labels), value })
+        Some(Bar { label: series.label.to_owned(), colour: colour_index(series, labels), value })
     };
     let bars: Vec<Bar> = group.series.iter().filter_map(bar).collect();
     (!bars.is_empty()).then(|| BarChart { caption: caption.to_owned(), bars })
 }
 
 /// A chart of latency by percentile, which combines all runs of each label.
-pub fn latencies(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn latency_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
     percentile_chart(group, labels, "", "Latency")
 }
 
 /// A chart of acknowledgement latency by percentile.
-pub fn acknowledgements(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn ack_latency_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
     percentile_chart(group, labels, "acknowledged_", "Time to the acknowledgement")
 }
 
@@ -42,8 +42,8 @@ pub fn acknowledgements(group: &Group, labels: &[&str]) -> Option<Chart> {
 fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str) -> Option<Chart> {
     let histogram = format!("{prefix}latency_histogram");
     let line = |series: &Series| {
-        let points = latency::curve(series.runs.iter().map(|run| run.pairs(&histogram)));
-        Line { label: series.label.to_owned(), colour: colour(series, labels), points }
+        let points = latency::percentile_curve(series.runs.iter().map(|run| run.number_pairs(&histogram)));
+        Line { label: series.label.to_owned(), colour: colour_index(series, labels), points }
     };
     let lines: Vec<Line> = group.series.iter().map(line).filter(|line| !line.points.is_empty()).collect();
     let (greatest_x, _) = max_coordinates(&lines)?;
@@ -63,10 +63,10 @@ fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str)
 }
 
 /// A chart of events per second over time, with one line per run.
-pub fn timeline(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn timeline_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
     let lines_for = |series: &Series| {
-        let (label, colour) = (series.label.to_owned(), colour(series, labels));
-        let timelines = series.runs.iter().map(|run| without_last_second(run.pairs("timeline")));
+        let (label, colour) = (series.label.to_owned(), colour_index(series, labels));
+        let timelines = series.runs.iter().map(|run| without_last_second(run.number_pairs("timeline")));
         timelines
             .filter(|points| points.len() > 1)
             .map(|points| Line { label: label.clone(), colour, points })
@@ -97,7 +97,7 @@ fn without_last_second(mut timeline: Vec<(f64, f64)>) -> Vec<(f64, f64)> {
     timeline
 }
 
-fn colour(series: &Series, labels: &[&str]) -> usize {
+fn colour_index(series: &Series, labels: &[&str]) -> usize {
     labels.iter().position(|label| *label == series.label).unwrap_or_default()
 }
 
@@ -130,9 +130,9 @@ mod tests {
         let runs = runs(&[r#"{"scenario":"idle","label":"vesta","latency_histogram":[],"timeline":[[0,1],[1,9]]}"#]);
         let groups = group_runs(&runs);
         assert!(cost_chart(&groups[0], &["vesta"]).is_none());
-        assert!(latencies(&groups[0], &["vesta"]).is_none());
-        assert!(acknowledgements(&groups[0], &["vesta"]).is_none());
-        assert!(timeline(&groups[0], &["vesta"]).is_none());
+        assert!(latency_chart(&groups[0], &["vesta"]).is_none());
+        assert!(ack_latency_chart(&groups[0], &["vesta"]).is_none());
+        assert!(timeline_chart(&groups[0], &["vesta"]).is_none());
     }
 
     #[test]
@@ -143,10 +143,10 @@ mod tests {
         );
         let runs = runs(&[r#"{"scenario":"chat","label":"a"}"#, line, line]);
         let groups = group_runs(&runs);
-        let chart = latencies(&groups[0], &["a", "b"]).expect("a histogram");
+        let chart = latency_chart(&groups[0], &["a", "b"]).expect("a histogram");
         assert_eq!((chart.lines.len(), chart.lines[0].colour), (1, 1));
         assert_eq!(chart.description, "b: 99 % within 2.5 ms");
-        let timeline = timeline(&groups[0], &["a", "b"]).expect("two timelines");
+        let timeline = timeline_chart(&groups[0], &["a", "b"]).expect("two timelines");
         assert_eq!(timeline.lines.len(), 2);
         assert_eq!(timeline.y.ticks.last(), Some(&(8.0, "8".to_owned())));
     }

@@ -4,7 +4,7 @@ use super::html::{Cell, Table};
 use crate::runs::{Group, MedianAndRange, Series, figure};
 
 /// The machines and software versions of the runs, by label.
-pub fn environments(groups: &[Group]) -> Table {
+pub fn environment_table(groups: &[Group]) -> Table {
     const ENVIRONMENT_FIELDS: [&str; 3] = ["server", "version", "machine"];
     const COLUMN_TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
     let rows = labels(groups).into_iter().map(|label| {
@@ -23,17 +23,17 @@ pub fn environments(groups: &[Group]) -> Table {
 }
 
 /// CPU per 100,000 events: a row for each scenario, a column for each label. `None` if no run measured it.
-pub fn overview(groups: &[Group]) -> Option<Table> {
+pub fn overview_table(groups: &[Group]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &Group| {
         let spread =
-            |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::CPU);
+            |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::SERVER_CPU_FIGURE);
         let note = (!group.parameters.is_empty()).then(|| group.parameters.clone());
         let header = Cell { text: group.scenario.to_owned(), note };
-        (header, labels.iter().map(|label| cell(spread(label))).collect())
+        (header, labels.iter().map(|label| median_cell(spread(label))).collect())
     };
     let measured =
-        groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::CPU).is_some()));
+        groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::SERVER_CPU_FIGURE).is_some()));
     let rows: Vec<_> = measured.map(row).collect();
     (!rows.is_empty()).then(|| Table {
         caption: "CPU seconds of the server per 100,000 events: median (least–greatest)".into(),
@@ -48,10 +48,10 @@ pub fn headline_figures(group: &Group) -> Table {
     let has_any =
         |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
     let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
-    let figures: Vec<&str> = group.figures().into_iter().filter(is_shown).collect();
+    let figures: Vec<&str> = group.figure_names().into_iter().filter(is_shown).collect();
     let row = |series: &Series| {
         let runs = Cell::new(series.runs.len().to_string());
-        let cells = figures.iter().map(|name| cell(series.median_and_range(name)));
+        let cells = figures.iter().map(|name| median_cell(series.median_and_range(name)));
         (Cell::new(series.label), std::iter::once(runs).chain(cells).collect())
     };
     let titles = figures.iter().map(|name| figure::title(name));
@@ -66,14 +66,14 @@ pub fn headline_figures(group: &Group) -> Table {
 /// All figures of one scenario: a row for each figure, a column for each label.
 pub fn all_figures(group: &Group) -> Table {
     let row = |name: &str| {
-        let cells = group.series.iter().map(|series| cell(series.median_and_range(name)));
+        let cells = group.series.iter().map(|series| median_cell(series.median_and_range(name)));
         (Cell::new(figure::title(name)), cells.collect())
     };
     let labels = group.series.iter().map(|series| series.label.to_owned());
     Table {
         caption: format!("{}: all figures, median (least–greatest)", group.scenario),
         columns: std::iter::once("figure".to_owned()).chain(labels).collect(),
-        rows: group.figures().into_iter().map(row).collect(),
+        rows: group.figure_names().into_iter().map(row).collect(),
         is_numeric: true,
     }
 }
@@ -111,7 +111,7 @@ fn time_range(mut times: Vec<String>) -> String {
     }
 }
 
-fn cell(spread: Option<MedianAndRange>) -> Cell {
+fn median_cell(spread: Option<MedianAndRange>) -> Cell {
     let Some(spread) = spread else { return Cell::new("–") };
     let [median, min, max] = [spread.median, spread.min, spread.max].map(figure::format);
     let note = (spread.count > 1 && min != max).then(|| format!("({min}–{max})"));
@@ -139,8 +139,8 @@ mod tests {
             (Cell::new("vesta"), vec![Cell::new("2"), cpu.clone(), Cell::new("–"), Cell::new("–")])
         );
         assert_eq!(table.rows[1].1, ["1", "–", "866,000", "3"].map(Cell::new));
-        assert_eq!(overview(&groups).map(|it| it.rows), Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])]));
-        assert_eq!(environments(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
+        assert_eq!(overview_table(&groups).map(|it| it.rows), Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])]));
+        assert_eq!(environment_table(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
         assert_eq!(all_figures(&groups[0]).rows.len(), 5);
     }
 }

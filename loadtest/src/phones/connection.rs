@@ -16,7 +16,7 @@ use crate::login;
 use crate::random::Random;
 
 /// How often a login or a resumption is attempted.
-const ATTEMPTS_MAX: u32 = 30;
+const CONNECT_ATTEMPTS_MAX: u32 = 30;
 /// How long a phone waits for an answer without receiving anything.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -28,14 +28,14 @@ pub(super) struct Connection {
     pub(super) number: usize,
     stream: Stream,
     resumption_id: String,
-    received: u32,
-    acked: u32,
+    received_count: u32,
+    acked_count: u32,
     unacked: VecDeque<String>,
 }
 
 /// Waits before the next attempt, with exponential backoff and jitter. Returns the error if no further attempt is due.
 pub(super) async fn back_off(population: &Population, number: usize, attempt: u32, error: Error) -> Result<(), Error> {
-    if attempt >= ATTEMPTS_MAX || matches!(error, Error::Usage(_)) {
+    if attempt >= CONNECT_ATTEMPTS_MAX || matches!(error, Error::Usage(_)) {
         return Err(error);
     }
     population.count("login_retries");
@@ -66,8 +66,8 @@ impl Connection {
             number,
             stream,
             resumption_id: id.into(),
-            received: 0,
-            acked: 0,
+            received_count: 0,
+            acked_count: 0,
             unacked: VecDeque::new(),
         })
     }
@@ -80,19 +80,19 @@ impl Connection {
         self.write(&text).await
     }
 
-    /// Reads the next item, which must be passed to [`Connection::process`]. Cancel safe.
+    /// Reads the next item, which must be passed to [`Connection::process_input`]. Cancel safe.
     pub(super) async fn read(&mut self) -> Input {
         self.stream.next().await
     }
 
     /// Handles stream management and the loss of the connection, and returns a stanza to the caller.
-    pub(super) async fn process(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
+    pub(super) async fn process_input(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
         match input {
             Ok(Item::Stanza(stanza)) => {
-                self.received += 1;
+                self.received_count += 1;
                 return Ok(Some(stanza));
             }
-            Ok(Item::Element(request)) if request.is(STREAM_MANAGEMENT, "r") => self.write(&self.ack()).await?,
+            Ok(Item::Element(request)) if request.is(STREAM_MANAGEMENT, "r") => self.write(&self.ack_xml()).await?,
             Ok(Item::Element(ack)) if ack.is(STREAM_MANAGEMENT, "a") => self.drop_acked(&ack),
             // The end of the stream follows.
             Ok(Item::Element(error)) if error.is(ns::STREAM, "error") => {}
@@ -103,20 +103,20 @@ impl Connection {
     }
 
     pub(super) async fn close(mut self) -> Result<(), Error> {
-        self.write(&self.ack()).await?;
+        self.write(&self.ack_xml()).await?;
         self.stream.end().await?;
         while self.stream.read_raw().await.is_ok_and(|bytes| !bytes.is_empty()) {}
         Ok(())
     }
 
-    fn ack(&self) -> String {
-        format!("<a xmlns='{STREAM_MANAGEMENT}' h='{}'/>", self.received)
+    fn ack_xml(&self) -> String {
+        format!("<a xmlns='{STREAM_MANAGEMENT}' h='{}'/>", self.received_count)
     }
 
     fn drop_acked(&mut self, ack: &Element) {
         let handled = ack.attribute("h").and_then(|count| count.parse().ok()).unwrap_or(0);
-        while self.acked < handled && self.unacked.pop_front().is_some() {
-            self.acked += 1;
+        while self.acked_count < handled && self.unacked.pop_front().is_some() {
+            self.acked_count += 1;
         }
     }
 
@@ -149,7 +149,7 @@ impl Connection {
         let Population { target, accounts, mechanism, .. } = &*self.population;
         self.stream = login::connect_and_authenticate(target, &accounts[self.number], *mechanism).await?;
         let request =
-            format!("<resume xmlns='{STREAM_MANAGEMENT}' h='{}' previd='{}'/>", self.received, self.resumption_id);
+            format!("<resume xmlns='{STREAM_MANAGEMENT}' h='{}' previd='{}'/>", self.received_count, self.resumption_id);
         negotiate(&mut self.stream, &request).await
     }
 }

@@ -33,12 +33,12 @@ impl Phone {
 
     async fn log_in_once(population: &Arc<Population>, number: usize) -> Result<Self, Error> {
         let (mut phone, domain) = (Self::connect(population, number).await?, population.target.domain());
-        phone.request(stanzas::first_requests(domain)).await?;
+        phone.request(stanzas::post_login_requests(domain)).await?;
         phone.send(vec![stanzas::initial_presence()]).await?;
         for (room, _) in population.size.rooms_of(number, domain) {
-            phone.request(vec![stanzas::query(&room, ns::DISCO_INFO)]).await?;
+            phone.request(vec![stanzas::query_iq(&room, ns::DISCO_INFO)]).await?;
             phone.join(&room).await?;
-            phone.request(vec![stanzas::last_page(&room)]).await?;
+            phone.request(vec![stanzas::last_archive_page_query(&room)]).await?;
         }
         Ok(phone)
     }
@@ -69,14 +69,14 @@ impl Phone {
     pub async fn create_room(&mut self, room: &str) -> Result<(), Error> {
         self.send(vec![stanzas::join(room, &self.nick())]).await?;
         self.wait_for(|stanza| matches!(stanza.kind, StanzaType::Presence(_))).await?;
-        self.request(vec![stanzas::configure(room)]).await
+        self.request(vec![stanzas::configure_room_iq(room)]).await
     }
 
     /// Answers incoming stanzas and sends those from `outbox`, until that channel is closed. Logs in again if the session is lost.
     pub(super) async fn stay_online(mut self, mut outbox: mpsc::Receiver<Vec<String>>) -> Result<(), Error> {
         loop {
             let outcome = tokio::select! {
-                input = self.0.read() => self.handle(input).await.map(drop),
+                input = self.0.read() => self.handle_input(input).await.map(drop),
                 stanzas = outbox.recv() => match stanzas {
                     Some(stanzas) => self.0.send(stanzas, true).await,
                     None => return self.log_out().await,
@@ -101,25 +101,25 @@ impl Phone {
     async fn wait_for(&mut self, is_awaited: impl Fn(&Envelope) -> bool) -> Result<(), Error> {
         loop {
             let input = timeout(ANSWER_TIMEOUT, self.0.read()).await.map_err(|_| Error::TimedOut("an answer"))?;
-            if self.handle(input).await?.is_some_and(|stanza| is_awaited(&stanza)) {
+            if self.handle_input(input).await?.is_some_and(|stanza| is_awaited(&stanza)) {
                 return Ok(());
             }
         }
     }
 
     /// Counts and answers an incoming stanza, and returns it.
-    async fn handle(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
-        let Some(stanza) = self.0.process(input).await? else { return Ok(None) };
+    async fn handle_input(&mut self, input: Input) -> Result<Option<Envelope>, Error> {
+        let Some(stanza) = self.0.process_input(input).await? else { return Ok(None) };
         let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|it| &*it.namespace == namespace);
         let counter = match stanza.kind {
             kind if kind.is_error() => {
-                static FIRST: Once = Once::new();
-                FIRST.call_once(|| eprintln!("the first refusal: {stanza:?}"));
+                static FIRST_ERROR_REPORT: Once = Once::new();
+                FIRST_ERROR_REPORT.call_once(|| eprintln!("the first refusal: {stanza:?}"));
                 "refused"
             }
             StanzaType::Presence(_) => "presences",
             StanzaType::Iq(IqType::Get | IqType::Set) => {
-                let payload = if has_payload(ns::DISCO_INFO) { stanzas::own_info() } else { String::new() };
+                let payload = if has_payload(ns::DISCO_INFO) { stanzas::own_disco_info() } else { String::new() };
                 let to = stanza.from.as_ref().map_or_else(String::new, |from| format!(" to='{from}'"));
                 let id = stanza.id.as_deref().unwrap_or_default();
                 self.send(vec![format!("<iq type='result' id='{id}'{to}>{payload}</iq>")]).await?;
@@ -145,7 +145,7 @@ impl Phone {
         let now_us = recorder.now_us();
         recorder.record_named("message", now_us, now_us.checked_sub(latency_us));
         if message.flags.has(Flags::RECEIPT) {
-            for confirmation in stanzas::confirmations(from.as_str(), due_us) {
+            for confirmation in stanzas::receipt_and_marker(from.as_str(), due_us) {
                 self.send(vec![confirmation]).await?;
             }
         }

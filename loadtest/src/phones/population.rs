@@ -16,7 +16,7 @@ use crate::target::Target;
 use crate::workers::RunResults;
 
 const ROOM_SIZE: usize = 20;
-const ROOMS_EACH: usize = 3;
+const ROOMS_PER_USER: usize = 3;
 /// The server counts as done when no stanza has arrived for this long.
 const QUIET_TIME: Duration = Duration::from_millis(750);
 
@@ -51,9 +51,9 @@ impl PopulationArguments {
     }
 
     /// A phone's rooms, each with whether this phone creates it.
-    pub fn rooms_of(&self, number: usize, domain: &str) -> [(String, bool); ROOMS_EACH] {
+    pub fn rooms_of(&self, number: usize, domain: &str) -> [(String, bool); ROOMS_PER_USER] {
         std::array::from_fn(|set| {
-            let place = (number + set * ROOM_SIZE / ROOMS_EACH) % self.users;
+            let place = (number + set * ROOM_SIZE / ROOMS_PER_USER) % self.users;
             (
                 format!("phones{set}-{}@{}.{domain}", place / ROOM_SIZE, self.room_service),
                 place.is_multiple_of(ROOM_SIZE),

@@ -7,7 +7,7 @@ use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
 /// The personal nodes that each phone publishes, and whose notifications it asks for, with their payloads.
-const NODES: [(&str, &str); 3] = [
+const PEP_NODES: [(&str, &str); 3] = [
     (
         "eu.siacs.conversations.axolotl.devicelist",
         "<list xmlns='eu.siacs.conversations.axolotl'><device id='31415926'/></list>",
@@ -19,12 +19,12 @@ const NODES: [(&str, &str); 3] = [
          <info bytes='8192' id='0123456789abcdef0123456789abcdef01234567' type='image/jpeg'/></metadata>",
     ),
 ];
-const BOOKMARKS: &str = "urn:xmpp:bookmarks:1";
+const BOOKMARKS_NODE: &str = "urn:xmpp:bookmarks:1";
 const CAPS_NODE: &str = "urn:vesta:loadtest";
 const BODY_BYTES: usize = 120;
 
 fn features() -> Vec<String> {
-    let mut features = Vec::from(NODES.map(|(node, _)| format!("{node}+notify")));
+    let mut features = Vec::from(PEP_NODES.map(|(node, _)| format!("{node}+notify")));
     features.extend([ns::DISCO_INFO, ns::RECEIPTS].map(String::from));
     features.sort();
     features
@@ -34,12 +34,12 @@ fn features() -> Vec<String> {
 static CAPS_HASH: LazyLock<String> =
     LazyLock::new(|| encode_base64(&Hash::Sha1.of(format!("client/phone//<{}<", features().join("<")).as_bytes())));
 
-fn caps() -> String {
+fn caps_xml() -> String {
     format!("<c xmlns='{}' hash='sha-1' node='{CAPS_NODE}' ver='{}'/>", ns::CAPS, *CAPS_HASH)
 }
 
 /// The phone's answer to a disco#info query.
-pub fn own_info() -> String {
+pub fn own_disco_info() -> String {
     let features: String = features().iter().map(|feature| format!("<feature var='{feature}'/>")).collect();
     format!(
         "<query xmlns='{}' node='{CAPS_NODE}#{}'><identity category='client' type='phone'/>{features}</query>",
@@ -54,12 +54,12 @@ fn iq(kind: &str, to: &str, id: &str, payload: &str) -> String {
     format!("<iq type='{kind}' id='{id}'{to}>{payload}</iq>")
 }
 
-pub fn query(to: &str, namespace: &str) -> String {
+pub fn query_iq(to: &str, namespace: &str) -> String {
     iq("get", to, namespace, &format!("<query xmlns='{namespace}'/>"))
 }
 
 /// Asks an archive for its newest messages.
-pub fn last_page(to: &str) -> String {
+pub fn last_archive_page_query(to: &str) -> String {
     iq(
         "set",
         to,
@@ -69,28 +69,28 @@ pub fn last_page(to: &str) -> String {
 }
 
 /// The requests that a phone sends together, before its initial presence.
-pub fn first_requests(domain: &str) -> Vec<String> {
+pub fn post_login_requests(domain: &str) -> Vec<String> {
     vec![
-        query(domain, ns::DISCO_INFO),
-        query(domain, ns::DISCO_ITEMS),
-        query("", ns::ROSTER),
+        query_iq(domain, ns::DISCO_INFO),
+        query_iq(domain, ns::DISCO_ITEMS),
+        query_iq("", ns::ROSTER),
         iq("set", "", "carbons", &format!("<enable xmlns='{}'/>", ns::CARBONS)),
         iq("get", "", "blocked", "<blocklist xmlns='urn:xmpp:blocking'/>"),
-        iq("get", "", "bookmarks", &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS}'/></pubsub>", ns::PUBSUB)),
-        last_page(""),
+        iq("get", "", "bookmarks", &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS_NODE}'/></pubsub>", ns::PUBSUB)),
+        last_archive_page_query(""),
     ]
 }
 
 pub fn initial_presence() -> String {
-    format!("<presence>{}</presence>", caps())
+    format!("<presence>{}</presence>", caps_xml())
 }
 
 pub fn join(room: &str, nick: &str) -> String {
-    format!("<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>", ns::MUC, caps())
+    format!("<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>", ns::MUC, caps_xml())
 }
 
 /// Makes a room persistent and hidden.
-pub fn configure(room: &str) -> String {
+pub fn configure_room_iq(room: &str) -> String {
     let fields = [
         ("FORM_TYPE", ns::MUC_CONFIGURATION_FORM),
         ("muc#roomconfig_persistentroom", "1"),
@@ -106,13 +106,13 @@ pub fn configure(room: &str) -> String {
 }
 
 /// Each personal node with its `<item/>`, including a bookmark for `room`.
-pub fn personal_items(room: &str) -> Vec<(&'static str, String)> {
-    let mut items = Vec::from(NODES.map(|(node, payload)| (node, format!("<item id='current'>{payload}</item>"))));
-    items.push((BOOKMARKS, format!("<item id='{room}'><conference xmlns='{BOOKMARKS}' autojoin='true'/></item>")));
+pub fn pep_items(room: &str) -> Vec<(&'static str, String)> {
+    let mut items = Vec::from(PEP_NODES.map(|(node, payload)| (node, format!("<item id='current'>{payload}</item>"))));
+    items.push((BOOKMARKS_NODE, format!("<item id='{room}'><conference xmlns='{BOOKMARKS_NODE}' autojoin='true'/></item>")));
     items
 }
 
-pub fn publish(node: &str, item: &str) -> String {
+pub fn publish_iq(node: &str, item: &str) -> String {
     iq("set", "", node, &format!("<pubsub xmlns='{}'><publish node='{node}'>{item}</publish></pubsub>", ns::PUBSUB))
 }
 
@@ -135,7 +135,7 @@ pub fn room_message(room: &str, due_us: u64) -> String {
 }
 
 /// The sender's half of a conversation turn: a chat state, and a message that asks for a receipt.
-pub fn turn(to: &str, due_us: u64) -> Vec<String> {
+pub fn typing_and_chat_message(to: &str, due_us: u64) -> Vec<String> {
     vec![
         format!("<message type='chat' to='{to}'><composing xmlns='{}'/></message>", ns::CHAT_STATES),
         message("chat", to, due_us, &format!("<request xmlns='{}'/>", ns::RECEIPTS)),
@@ -143,7 +143,7 @@ pub fn turn(to: &str, due_us: u64) -> Vec<String> {
 }
 
 /// The recipient's half: a receipt and a read marker, which are both archived.
-pub fn confirmations(to: &str, id: u64) -> [String; 2] {
+pub fn receipt_and_marker(to: &str, id: u64) -> [String; 2] {
     [("received", ns::RECEIPTS), ("displayed", ns::MARKERS)].map(|(name, namespace)| {
         format!(
             "<message type='chat' to='{to}'><{name} xmlns='{namespace}' id='{id}'/><store xmlns='{}'/></message>",

@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 /// The server's CPU time, which is the figure that varies least between machines.
-pub const CPU: &str = "server_cpu_seconds_per_100_000";
+pub const SERVER_CPU_FIGURE: &str = "server_cpu_seconds_per_100_000";
 
 /// The headline figures, each with its short title for a narrow table.
 const HEADLINE_FIGURES: [(&str, &str); 18] = [
-    (CPU, "CPU s per 100,000"),
+    (SERVER_CPU_FIGURE, "CPU s per 100,000"),
     ("own_cpu_seconds_per_100_000", "of the load"),
     ("server_context_switches_per_event", "switches each"),
     ("p50_ms", "p50 ms"),
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn metrics_have_human_readable_titles() {
-        assert_eq!(title(CPU), "CPU s per 100,000");
+        assert_eq!(title(SERVER_CPU_FIGURE), "CPU s per 100,000");
         assert_eq!(title("disk_bytes_per_100_000"), "disk bytes per 100,000");
         assert!(is_headline("messages_per_second") && is_headline("lost") && !is_headline("seconds"));
         assert_eq!(format_with_title("memory_bytes", &(3_u64 << 29).into()), "memory 1.5 GiB");

@@ -24,7 +24,7 @@ pub use spread::MedianAndRange;
 const METADATA_FIELDS: [&str; 7] = ["scenario", "label", "server", "started", "command", "machine", "version"];
 
 /// The numeric fields that are a scenario's inputs rather than its results. Text fields (`security`, `mechanism`) are always inputs.
-const PARAMETERS: [&str; 17] = [
+const PARAMETER_FIELDS: [&str; 17] = [
     "pairs",
     "window",
     "rate",
@@ -110,7 +110,7 @@ impl Run {
     }
 
     /// The names of the measured figures, in the order in which they were reported.
-    pub fn figures(&self) -> impl Iterator<Item = &str> {
+    pub fn figure_names(&self) -> impl Iterator<Item = &str> {
         let found = self.fields.iter().filter(|(name, value)| value.is_number() && !is_parameter(name));
         found.map(|(name, _)| name.as_str())
     }
@@ -125,14 +125,14 @@ impl Run {
     }
 
     /// A field that is a list of number pairs. Other elements are skipped.
-    pub fn pairs(&self, name: &str) -> Vec<(f64, f64)> {
+    pub fn number_pairs(&self, name: &str) -> Vec<(f64, f64)> {
         let pair = |value: &Value| Some((value.get(0)?.as_f64()?, value.get(1)?.as_f64()?));
         self.fields.get(name).and_then(Value::as_array).into_iter().flatten().filter_map(pair).collect()
     }
 }
 
 fn is_parameter(name: &str) -> bool {
-    PARAMETERS.contains(&name)
+    PARAMETER_FIELDS.contains(&name)
 }
 
 #[cfg(test)]
@@ -150,7 +150,7 @@ pub mod tests {
         let run = &runs(&[line])[0];
         assert_eq!((run.scenario(), run.label()), ("chat", "vesta"));
         assert_eq!(run.parameters(), "pairs 100, security clear");
-        assert_eq!(run.figures().collect::<Vec<_>>(), ["p99_ms"]);
+        assert_eq!(run.figure_names().collect::<Vec<_>>(), ["p99_ms"]);
         assert_eq!(run.number("p99_ms"), Some(1.5));
     }
 
@@ -162,8 +162,8 @@ pub mod tests {
         assert_eq!(run.label(), "unnamed");
         assert_eq!(run.text("machine").as_deref(), Some("cores 2, kernel 6"));
         assert_eq!(run.text("command"), None);
-        assert_eq!(run.pairs("timeline"), [(0.0, 5.0)]);
-        assert!(run.pairs("latency_histogram").is_empty() && run.parameters().is_empty());
+        assert_eq!(run.number_pairs("timeline"), [(0.0, 5.0)]);
+        assert!(run.number_pairs("latency_histogram").is_empty() && run.parameters().is_empty());
     }
 
     #[test]

@@ -54,9 +54,9 @@ impl<'a> Group<'a> {
     }
 
     /// The names of all figures, in the order in which they first appear.
-    pub fn figures(&self) -> Vec<&'a str> {
+    pub fn figure_names(&self) -> Vec<&'a str> {
         let mut names = Vec::new();
-        for name in self.series.iter().flat_map(|series| &series.runs).flat_map(|run| run.figures()) {
+        for name in self.series.iter().flat_map(|series| &series.runs).flat_map(|run| run.figure_names()) {
             if !names.contains(&name) {
                 names.push(name);
             }
@@ -104,6 +104,6 @@ mod tests {
         assert_eq!(vesta.median_and_range("p99_ms").map(|it| it.median), Some(2.0));
         assert_eq!(ejabberd.median_and_range("lost"), None);
         assert_eq!(vesta.distinct_values("version"), ["1"]);
-        assert_eq!(groups[0].figures(), ["p99_ms", "lost"]);
+        assert_eq!(groups[0].figure_names(), ["p99_ms", "lost"]);
     }
 }

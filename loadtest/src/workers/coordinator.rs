@@ -14,7 +14,7 @@ use crate::progress::{self, Snapshot};
 use crate::tally::Tally;
 
 /// Maximum unprocessed lines from all workers. Further lines wait in the pipes.
-const LINES_MAX: usize = 64;
+const QUEUED_LINES_MAX: usize = 64;
 
 /// Runs this process's command in `count` worker processes, and measures `processes`.
 pub(super) fn run(count: usize, processes: &Processes) -> Result<RunResults, Error> {
@@ -102,7 +102,7 @@ struct WorkerPool {
 
 impl WorkerPool {
     fn start(count: usize) -> Result<Self, Error> {
-        let (sender, lines) = mpsc::sync_channel(LINES_MAX);
+        let (sender, lines) = mpsc::sync_channel(QUEUED_LINES_MAX);
         let mut pool = Self { workers: Vec::new(), lines };
         for index in 0..count {
             let mut child = spawn_worker(index, count)?;
@@ -159,7 +159,7 @@ fn forward_lines(worker: usize, output: ChildStdout, sender: &mpsc::SyncSender<(
 mod tests {
     use super::*;
 
-    fn tally(lost: u64) -> WorkerMessage {
+    fn tally_message(lost: u64) -> WorkerMessage {
         let mut tally = Tally::default();
         tally.add("lost", lost);
         WorkerMessage::Tally(tally)
@@ -174,8 +174,8 @@ mod tests {
             (1, begin(), Action::Release(Barrier::Begin)),
             (1, WorkerMessage::Gate(Barrier::End), Action::Wait),
             (0, WorkerMessage::Gate(Barrier::End), Action::Release(Barrier::End)),
-            (0, tally(3), Action::Wait),
-            (1, tally(4), Action::Finish),
+            (0, tally_message(3), Action::Wait),
+            (1, tally_message(4), Action::Finish),
         ];
         for (worker, line, step) in script {
             assert_eq!(state.handle_line(worker, line).expect("the message is valid"), step);
