@@ -177,7 +177,7 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     second.assert_only_presence(phone).await;
 }
 
-fn archive() -> Arc<dyn Module> {
+fn archive_module() -> Arc<dyn Module> {
     Arc::new(vesta_modules::xep0313_archive::Archive::new(&Default::default()))
 }
 
@@ -192,7 +192,7 @@ async fn replace_leader(world: &World, manager: &mut Manager, account: &BareJid)
 /// them.
 async fn setup_detached_phone_and_desktop(messages: usize) -> (Manager, SessionId) {
     let offline = xep0160_offline::OfflineMessages::new(&Default::default());
-    let world = World::with_modules(vec![Arc::new(offline), archive()]).await;
+    let world = World::with_modules(vec![Arc::new(offline), archive_module()]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let (sender, recipient) =
         (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
@@ -284,7 +284,7 @@ async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
 /// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the phone holds.
 #[tokio::test(start_paused = true)]
 async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailable() {
-    let mut it = DetachedPhone::with_module(archive()).await;
+    let mut it = DetachedPhone::with_module(archive_module()).await;
     replace_leader(&it.world, &mut it.manager, &it.juliet).await;
     // The roster is read with the first presence.
     it.manager.send_xml(it.desktop, "<presence><priority>-1</priority></presence>");
@@ -299,7 +299,7 @@ async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailabl
 /// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones addressed only to it.
 #[tokio::test(start_paused = true)]
 async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
-    let mut it = DetachedPhone::with_module(archive()).await;
+    let mut it = DetachedPhone::with_module(archive_module()).await;
     let desktop = it.manager.jid(it.desktop).to_string();
     for number in 1..=40 {
         let message = chat(&it.juliet, &number.to_string()).replace(it.juliet.as_str(), &desktop);

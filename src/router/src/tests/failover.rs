@@ -15,7 +15,7 @@ use super::user_pair::UserPair;
 use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
 use crate::cluster::shards::{change_shard, hand_over, set_active};
 
-fn ids(count: usize) -> Vec<String> {
+fn message_ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
 }
 
@@ -30,7 +30,7 @@ fn headline(to: &BareJid, id: &str) -> String {
 async fn stanzas_arrive_once_and_in_order_when_sender_leader_is_killed() {
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let ids = ids(60);
+    let ids = message_ids(60);
     for id in &ids[..30] {
         first.send_xml(sender_session, &chat(&recipient, id));
     }
@@ -53,7 +53,7 @@ async fn unaccepted_stanzas_arrive_in_order_when_recipient_leader_is_killed() {
     assert_eq!(second.next_ids(recipient_session, 1).await, ["before"]);
     first.wait_all_accepted(sender_session).await;
     world.kill(ROUTER_NAMES[1]);
-    let ids = ids(20);
+    let ids = message_ids(20);
     for id in &ids {
         first.send_xml(sender_session, &chat(&recipient, id));
     }
@@ -67,7 +67,7 @@ async fn unaccepted_stanzas_arrive_in_order_when_recipient_leader_is_killed() {
 async fn order_is_kept_during_leadership_transfers() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let ids = ids(90);
+    let ids = message_ids(90);
     for (round, part) in ids.chunks(30).enumerate() {
         let leader = eventually("a leader", manager.wait_for_new_leader(shard(&recipient), "")).await;
         for id in &part[..15] {
@@ -89,7 +89,7 @@ async fn deliveries_arrive_before_leadership_is_transferred() {
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     world.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
-    let ids = ids(5);
+    let ids = message_ids(5);
     for id in &ids {
         first.send_xml(sender_session, &headline(&recipient, id));
     }
@@ -107,7 +107,7 @@ async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
     let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     world.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
-    let ids = ids(5);
+    let ids = message_ids(5);
     for id in &ids {
         first.send_xml(sender_session, &headline(&recipient, id));
     }
@@ -131,7 +131,7 @@ async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
 async fn graceful_router_shutdown_loses_no_stanzas() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
-    let ids = ids(60);
+    let ids = message_ids(60);
     for id in &ids[..30] {
         manager.send_xml(sender_session, &chat(&recipient, id));
     }
@@ -212,7 +212,7 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
     assert!(matches!(manager.request_once(&sender, ask).await, Some(ToManager::NotLeader { .. })));
     manager.send_xml(sender_session, &chat(&recipient, "waiting"));
     manager.assert_no_stanzas(recipient_session).await;
-    assert_eq!(manager.unaccepted(sender_session), 1);
+    assert_eq!(manager.unaccepted_count(sender_session), 1);
 
     for name in &ROUTER_NAMES[1..] {
         world.network.heal(name);
@@ -238,7 +238,7 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
     set_leader_active(&sender, false);
     manager.send_xml(sender_session, &chat(&recipient, "2"));
     manager.process_frames_until_idle(Duration::from_secs(60)).await;
-    assert_eq!(manager.unaccepted(sender_session), 2);
+    assert_eq!(manager.unaccepted_count(sender_session), 2);
     set_leader_active(&sender, true);
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     set_leader_active(&recipient, true);
@@ -266,7 +266,7 @@ async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
         set_leader_active(false);
         manager.send_xml(sending, &chat(&accounts[1], round));
         manager.assert_no_stanzas(receiving).await;
-        assert_eq!(manager.unaccepted(sending), 1);
+        assert_eq!(manager.unaccepted_count(sending), 1);
         set_leader_active(true);
         assert_eq!(manager.next_ids(receiving, 1).await, [round]);
         manager.wait_all_accepted(sending).await;
@@ -342,7 +342,7 @@ async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
     first.send_xml(sender_session, &chat(&recipient, "log-1"));
     second.process_frames_until_idle(Duration::from_secs(1)).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sender_session), 1, "only the leader has the message");
+    assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
     world.kill(ROUTER_NAMES[0]);
     second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
@@ -361,7 +361,7 @@ async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
     first.send_xml(sender_session, &chat(&recipient, "log-1"));
     second.process_frames_until_idle(Duration::from_secs(1)).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sender_session), 1, "only the leader has the message");
+    assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
     world.kill(ROUTER_NAMES[0]);
     let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
@@ -370,7 +370,7 @@ async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
 }
 
 /// Transfers a shard's leadership to the router `successor`.
-async fn transfer_to(world: &World, shard: ShardId, successor: &str) {
+async fn transfer_leadership(world: &World, shard: ShardId, successor: &str) {
     let leader = Some(world.router(successor).node());
     eventually("the successor leads the shard", async {
         while world.leader(shard) != Some(successor) {
@@ -400,7 +400,7 @@ async fn undelivered_message_is_redelivered_when_its_router_regains_leadership()
         // The recipient's manager is slow, and learns of the next leader before it processes the message.
         second.learn_next_term(shard);
         for successor in [ROUTER_NAMES[2], ROUTER_NAMES[0]] {
-            transfer_to(&world, shard, successor).await;
+            transfer_leadership(&world, shard, successor).await;
         }
         if is_link_lost {
             world.network.break_links("cm-2");
@@ -421,7 +421,7 @@ async fn next_leader_does_not_duplicate_a_delivered_message() {
     first.send_xml(sender_session, &chat(&recipient, "log-1"));
     assert_eq!(second.next_ids(recipient_session, 1).await, ["log-1"]);
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sender_session), 1, "the receipt is withheld");
+    assert_eq!(first.unaccepted_count(sender_session), 1, "the receipt is withheld");
 
     world.kill(ROUTER_NAMES[0]);
     let (_, ()) = tokio::join!(
@@ -462,7 +462,7 @@ async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
     world.network.partition("cm-2");
     first.send_xml(sender_session, &chat(&recipient, "log-1"));
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sender_session), 1, "only the leader has the message");
+    assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
     world.kill(ROUTER_NAMES[0]);
     first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
@@ -485,7 +485,7 @@ async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected
     hand_over(&world.router(ROUTER_NAMES[1])).await;
     first.wait_for_new_leader(sender_session.shard, ROUTER_NAMES[1]).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(first.unaccepted(sender_session), 1, "only the leader has the message");
+    assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
     world.kill(ROUTER_NAMES[0]);
     first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;

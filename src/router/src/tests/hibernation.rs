@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Envelope, IqType, StanzaType};
 
 use super::manager::{Manager, chat};
 use super::resumption::DIGEST;
-use super::rooms::{configure, join_room};
+use super::rooms::{configure_room, join_room};
 use super::world::{ROUTER_NAMES, World, shard};
 use crate::cluster::shards::hand_over_shard;
 
@@ -29,7 +29,7 @@ struct PushFixture {
     juliet: BareJid,
 }
 
-fn room(name: &str) -> BareJid {
+fn room_jid(name: &str) -> BareJid {
     BareJid::parse(&format!("{name}@rooms.example.com")).expect("a JID")
 }
 
@@ -48,9 +48,9 @@ impl PushFixture {
             (phone_manager.bind_available(&juliet, "phone").await, manager.bind_available(&romeo, "pc").await);
         let enable = format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", manager.jid(romeo));
         phone_manager.send_xml(phone, &format!("<iq type='set' id='push'>{enable}</iq>"));
-        for room in [room("busy"), room("quiet")] {
+        for room in [room_jid("busy"), room_jid("quiet")] {
             join_room(&mut manager, romeo, &room).await;
-            configure(&mut manager, romeo, &room, "").await;
+            configure_room(&mut manager, romeo, &room, "").await;
             join_room(&mut phone_manager, phone, &room).await;
         }
         let mut it = Self { world, phone_manager, phone, manager, romeo, juliet };
@@ -65,7 +65,7 @@ impl PushFixture {
     }
 
     async fn send_groupchat(&mut self, name: &str, id: &str) {
-        let xml = format!("<message type='groupchat' id='{id}' to='{}'><body>!</body></message>", room(name));
+        let xml = format!("<message type='groupchat' id='{id}' to='{}'><body>!</body></message>", room_jid(name));
         self.manager.send_xml(self.romeo, &xml);
         let accepted = self.manager.wait_all_accepted(self.romeo);
         self.phone_manager.process_frames_during("the room has the message", accepted).await;
@@ -147,7 +147,7 @@ async fn busy_room_loses_its_oldest_messages_and_does_not_end_the_session() {
 async fn room_without_an_archive_keeps_its_messages_while_they_fit() {
     let mut it = PushFixture::new().await;
     let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
-    configure(&mut it.manager, it.romeo, &room("quiet"), no_archive).await;
+    configure_room(&mut it.manager, it.romeo, &room_jid("quiet"), no_archive).await;
     it.phone_manager.lose_connection(it.phone);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     for number in 0..1_400 {

@@ -43,9 +43,9 @@ pub(super) struct Manager {
     /// Withheld receipts, each with its router. `None` if receipts are sent at once.
     withheld_receipts: Option<Vec<(&'static str, ToRouter)>>,
     /// Sessions whose deliveries are not confirmed.
-    not_reading: HashSet<SessionId>,
+    stalled_sessions: HashSet<SessionId>,
     /// Sessions whose announcement was refused: they are announced again a little later.
-    to_reannounce: HashSet<SessionId>,
+    sessions_to_reannounce: HashSet<SessionId>,
     /// When those sessions are announced again.
     reannounce_at: Instant,
     /// When links to unreachable routers are retried.
@@ -57,10 +57,10 @@ pub(super) struct Manager {
 pub(super) struct Session {
     bound: BoundSession,
     stream: StreamId,
-    /// The frames that were sent and not accepted yet. They follow the first `accepted` frames.
-    window: VecDeque<Inbound>,
-    accepted: u64,
-    received: u64,
+    /// The frames that were sent and not accepted yet. They follow `last_accepted_sequence`.
+    unaccepted_events: VecDeque<Inbound>,
+    last_accepted_sequence: u64,
+    last_received_sequence: u64,
     received_messages: ReceivedMessages,
     high_water_marks: HighWaterMarks,
     inbox: VecDeque<Envelope>,
@@ -68,7 +68,7 @@ pub(super) struct Session {
     unacked_queue: Option<VecDeque<Arc<Envelope>>>,
     /// Whether the session's connection is lost.
     is_detached: bool,
-    closed: Option<StreamCondition>,
+    close_condition: Option<StreamCondition>,
     /// The term of the leader to which the session was announced, until that leader answers.
     announced_term: Option<Term>,
     /// The number of duplicate frames received.
@@ -80,23 +80,23 @@ impl Session {
         Self {
             bound,
             stream,
-            window: VecDeque::new(),
-            accepted: 0,
-            received: 0,
+            unaccepted_events: VecDeque::new(),
+            last_accepted_sequence: 0,
+            last_received_sequence: 0,
             received_messages: ReceivedMessages::default(),
             high_water_marks: HighWaterMarks::default(),
             inbox: VecDeque::new(),
             unacked_queue: None,
             is_detached: false,
-            closed: None,
+            close_condition: None,
             announced_term: None,
             duplicate_count: 0,
         }
     }
 
     /// The sequence number of the last stanza that its client has received.
-    fn delivered(&self) -> u64 {
-        self.received - self.unacked_queue.as_ref().map_or(0, VecDeque::len) as u64
+    fn last_delivered_sequence(&self) -> u64 {
+        self.last_received_sequence - self.unacked_queue.as_ref().map_or(0, VecDeque::len) as u64
     }
 }
 
@@ -128,8 +128,8 @@ impl Manager {
             announcements_sent: 0,
             drops_deliveries: false,
             withheld_receipts: None,
-            not_reading: HashSet::new(),
-            to_reannounce: HashSet::new(),
+            stalled_sessions: HashSet::new(),
+            sessions_to_reannounce: HashSet::new(),
             reannounce_at: Instant::now(),
             relink_at: Instant::now() + RETRY_INTERVAL,
             tasks: TaskTracker::new(),
@@ -218,9 +218,9 @@ impl Manager {
         let (router, frame) = loop {
             tokio::select! {
                 frame = self.frames.recv() => break frame.expect("the manager holds a sender"),
-                () = tokio::time::sleep_until(self.reannounce_at), if !self.to_reannounce.is_empty() => {
-                    let to_reannounce = std::mem::take(&mut self.to_reannounce);
-                    return self.announce_where(|id| to_reannounce.contains(&id));
+                () = tokio::time::sleep_until(self.reannounce_at), if !self.sessions_to_reannounce.is_empty() => {
+                    let sessions_to_reannounce = std::mem::take(&mut self.sessions_to_reannounce);
+                    return self.announce_where(|id| sessions_to_reannounce.contains(&id));
                 }
                 () = tokio::time::sleep_until(self.relink_at) => {
                     self.relink_at = Instant::now() + RETRY_INTERVAL;
@@ -237,7 +237,7 @@ impl Manager {
         *known = Leader { shard, term: Term(known.term.0 + 1), node: None };
     }
 
-    fn next_request(&mut self) -> RequestId {
+    fn next_request_id(&mut self) -> RequestId {
         self.last_request_id += 1;
         RequestId(self.last_request_id)
     }
@@ -264,7 +264,7 @@ impl Manager {
         account: &BareJid,
         frame: impl Fn(RequestId) -> ToRouter,
     ) -> Option<ToManager> {
-        let request = self.next_request();
+        let request = self.next_request_id();
         let link = self.link_to(shard(account))?.clone();
         link.try_send(frame(request)).ok()?;
         while !self.replies.contains_key(&request) {
@@ -327,7 +327,7 @@ impl Manager {
     pub(super) async fn enable_resumption_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue = Some(VecDeque::new());
-        let sent_before = Sequence(session.received);
+        let sent_before = Sequence(session.last_received_sequence);
         self.submit(id, Inbound::Resumable(Resumable { digest, seconds, sent_before }));
         self.wait_all_accepted(id).await;
     }
@@ -336,7 +336,7 @@ impl Manager {
     pub(super) fn acknowledge(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue.as_mut().expect("stream management is enabled").drain(..count);
-        let (epoch, sequence) = (session.bound.epoch, Sequence(session.delivered()));
+        let (epoch, sequence) = (session.bound.epoch, Sequence(session.last_delivered_sequence()));
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
 
@@ -348,7 +348,7 @@ impl Manager {
 
     /// Drops a session that its router has closed, as a real manager does, and returns the stream error.
     pub(super) fn drop_session(&mut self, id: SessionId) -> Option<StreamCondition> {
-        self.sessions.remove(&id)?.closed
+        self.sessions.remove(&id)?.close_condition
     }
 
     /// Simulates the loss of a resumable session's connection.
@@ -396,8 +396,8 @@ impl Manager {
 
     fn insert_resumed(&mut self, resumed: &ResumedSession) {
         let mut session = Session::new(resumed.bound.clone(), StreamId(self.last_stream_id));
-        session.accepted = resumed.accepted.0;
-        session.received = resumed.delivered.0;
+        session.last_accepted_sequence = resumed.accepted.0;
+        session.last_received_sequence = resumed.delivered.0;
         session.received_messages = resumed.received_messages.clone();
         session.high_water_marks = resumed.high_water_marks.clone();
         session.unacked_queue = Some(VecDeque::new());
@@ -449,7 +449,7 @@ impl Manager {
 
     /// Makes the session's client stop confirming stanzas.
     pub(super) fn stop_reading(&mut self, id: SessionId) {
-        self.not_reading.insert(id);
+        self.stalled_sessions.insert(id);
     }
 
     /// Sends a stanza from a session's client.
@@ -466,8 +466,8 @@ impl Manager {
 
     fn submit(&mut self, id: SessionId, event: Inbound) {
         let session = self.sessions.get_mut(&id).expect("a session");
-        session.window.push_back(event.clone());
-        let sequence = Sequence(session.accepted + session.window.len() as u64);
+        session.unaccepted_events.push_back(event.clone());
+        let sequence = Sequence(session.last_accepted_sequence + session.unaccepted_events.len() as u64);
         let epoch = session.bound.epoch;
         if session.announced_term.is_none() {
             self.send(id.shard, ToRouter::Inbound { session: id, epoch, sequence, event });
@@ -510,7 +510,7 @@ impl Manager {
     /// Waits until everything that the session has sent is accepted.
     pub(super) async fn wait_all_accepted(&mut self, id: SessionId) {
         eventually("everything is accepted", async {
-            while !self.sessions[&id].window.is_empty() {
+            while !self.sessions[&id].unaccepted_events.is_empty() {
                 self.process_frame().await;
             }
         })
@@ -521,7 +521,7 @@ impl Manager {
     pub(super) async fn wait_closed(&mut self, id: SessionId) -> StreamCondition {
         eventually("the stream is closed", async {
             loop {
-                if let Some(condition) = self.sessions[&id].closed {
+                if let Some(condition) = self.sessions[&id].close_condition {
                     return condition;
                 }
                 self.process_frame().await;
@@ -552,7 +552,7 @@ impl Manager {
 
     /// The stream error with which the router closed the session, if any.
     pub(super) fn close_condition(&self, id: SessionId) -> Option<StreamCondition> {
-        self.sessions[&id].closed
+        self.sessions[&id].close_condition
     }
 
     /// How many announcements were sent.
@@ -561,8 +561,8 @@ impl Manager {
     }
 
     /// How many of the session's frames are not accepted.
-    pub(super) fn unaccepted(&self, id: SessionId) -> usize {
-        self.sessions[&id].window.len()
+    pub(super) fn unaccepted_count(&self, id: SessionId) -> usize {
+        self.sessions[&id].unaccepted_events.len()
     }
 }
 

@@ -11,7 +11,7 @@ use super::user_pair::UserPair;
 use super::world::{ROUTER_NAMES, World, eventually, shard};
 use crate::cluster::shards::hand_over_shard;
 
-fn ids(count: usize) -> Vec<String> {
+fn message_ids(count: usize) -> Vec<String> {
     (0..count).map(|number| format!("log-{number}")).collect()
 }
 
@@ -37,7 +37,7 @@ async fn a_message_is_accepted_when_it_is_durable() {
     assert_eq!(manager.next_ids(receiving, 1).await, ["beside"]);
     manager.wait_all_accepted(other).await;
     manager.assert_no_stanzas(receiving).await;
-    assert_eq!(manager.unaccepted(sending), 2);
+    assert_eq!(manager.unaccepted_count(sending), 2);
     world.store.release();
     assert_eq!(manager.next_ids(receiving, 2).await, ["log-1", "behind"]);
     manager.wait_all_accepted(sending).await;
@@ -67,7 +67,7 @@ async fn message_that_cannot_be_stored_bounces() {
 async fn sender_leader_failure_during_write_stores_and_delivers_once() {
     let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let ids = ids(20);
+    let ids = message_ids(20);
     world.store.hold();
     for id in &ids {
         manager.send_xml(sender_session, &chat(&recipient, id));
@@ -76,7 +76,7 @@ async fn sender_leader_failure_during_write_stores_and_delivers_once() {
     world.kill(ROUTER_NAMES[0]);
     manager.wait_for_new_leader(shard(&sender), ROUTER_NAMES[0]).await;
     manager.assert_no_stanzas(recipient_session).await;
-    assert_eq!(manager.unaccepted(sender_session), ids.len());
+    assert_eq!(manager.unaccepted_count(sender_session), ids.len());
     world.store.release();
     assert_eq!(manager.next_ids(recipient_session, ids.len()).await, ids);
     manager.wait_all_accepted(sender_session).await;
@@ -89,7 +89,7 @@ async fn sender_leader_failure_during_write_stores_and_delivers_once() {
 async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
     let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let ids = ids(20);
+    let ids = message_ids(20);
     world.store.hold();
     for id in &ids {
         manager.send_xml(sender_session, &chat(&recipient, id));
@@ -110,7 +110,7 @@ async fn recipient_leader_failure_during_write_stores_and_delivers_once() {
 async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
     let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
-    let ids = ids(30);
+    let ids = message_ids(30);
     world.store.hold();
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
@@ -133,7 +133,7 @@ async fn pending_writes_are_not_reordered_by_recipient_leadership_transfer() {
 async fn pending_writes_are_not_reordered_when_their_router_regains_leadership() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
-    let ids = ids(20);
+    let ids = message_ids(20);
     world.store.hold();
     ids[..10].iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.assert_no_stanzas(recipient_session).await;
@@ -170,7 +170,7 @@ async fn message_to_a_fenced_leader_waits_for_the_next_leader() {
     let ids = ["log-1".to_owned(), "log-2".to_owned()];
     ids.iter().for_each(|id| manager.send_xml(sender_session, &chat(&recipient, id)));
     manager.process_frames_until_idle(std::time::Duration::from_secs(3)).await;
-    assert_eq!(manager.unaccepted(sender_session), 2);
+    assert_eq!(manager.unaccepted_count(sender_session), 2);
     world.kill(ROUTER_NAMES[0]);
     assert_eq!(manager.next_ids(recipient_session, 2).await, ids);
     manager.wait_all_accepted(sender_session).await;

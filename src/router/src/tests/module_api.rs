@@ -14,10 +14,10 @@ use super::resumption::DIGEST;
 use super::world::{ROUTER_NAMES, World};
 
 /// Appends each activity event of a session to a slot, and sends the list to the account one second later.
-struct Recorder;
-const SLOT: Slot = Slot(1);
+struct ActivityRecorder;
+const ACTIVITY_SLOT: Slot = Slot(1);
 
-impl Module for Recorder {
+impl Module for ActivityRecorder {
     fn name(&self) -> &'static str {
         "recorder"
     }
@@ -32,21 +32,21 @@ impl Module for Recorder {
 }
 
 #[async_trait]
-impl Hook<SessionActivity> for Recorder {
+impl Hook<SessionActivity> for ActivityRecorder {
     async fn on(&self, context: &mut Context<'_>, SessionActivity { session, activity }: &mut SessionActivity) -> Flow {
-        let before = session.slots.get(SLOT).cloned().unwrap_or_default();
+        let before = session.slots.get(ACTIVITY_SLOT).cloned().unwrap_or_default();
         let list = [&before, format!("{activity:?}").as_bytes()].concat();
-        context.set_slot(session, SLOT, Some(list.into())).await.expect("the shard commits");
-        context.after(Duration::from_secs(1), Arc::new(Recorder)).map_or_else(Flow::Reject, |()| Flow::Continue)
+        context.set_slot(session, ACTIVITY_SLOT, Some(list.into())).await.expect("the shard commits");
+        context.after(Duration::from_secs(1), Arc::new(ActivityRecorder)).map_or_else(Flow::Reject, |()| Flow::Continue)
     }
 }
 
 #[async_trait]
-impl Hook<Timer> for Recorder {
+impl Hook<Timer> for ActivityRecorder {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         let mut report =
             Envelope::new(StanzaType::Message(MessageType::Headline)).with_from(context.account.jid.clone());
-        report.id = context.sessions()[0].slots.get(SLOT).map(|list| String::from_utf8_lossy(list).into());
+        report.id = context.sessions()[0].slots.get(ACTIVITY_SLOT).map(|list| String::from_utf8_lossy(list).into());
         context.send(DeliveryClass::BestEffort, report, &[context.account.jid.clone().into()]);
         Flow::Continue
     }
@@ -54,7 +54,7 @@ impl Hook<Timer> for Recorder {
 
 #[tokio::test(start_paused = true)]
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
-    let world = World::with_modules(vec![Arc::new(Recorder)]).await;
+    let world = World::with_modules(vec![Arc::new(ActivityRecorder)]).await;
     let mut manager = Manager::attach(&world, "cm-1").await;
     let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
     let (phone, desktop) =

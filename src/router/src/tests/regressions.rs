@@ -13,12 +13,12 @@ use vesta_wire::{Epoch, NodeId, Sequence, SessionId, Term};
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::manager::{Manager, to_xml};
-use super::rooms::{configure, join_room};
+use super::rooms::{configure_room, join_room};
 use super::world::{ROUTER_NAMES, World, shard};
 
 /// Long enough for every frame to arrive.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
+const MUC_JOIN_PAYLOAD: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
 /// One router with a room, its owner, and a guest. The test plays a second router and forwards stanzas in any order.
 struct RoomFixture {
@@ -42,7 +42,7 @@ impl RoomFixture {
         let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
         let room = (0..).map(room).find(|room| shard(room) != guest.shard).expect("a room in another shard");
         join_room(&mut manager, owner, &room).await;
-        configure(&mut manager, owner, &room, "").await;
+        configure_room(&mut manager, owner, &room, "").await;
         let link = world.network.forward("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
         link.sender.send(ToOwner::Hello { node: NodeId(99), version: VERSION }).await.expect("the link is up");
         Self { world, manager, room, owner, guest, link, frames_sent: 0 }
@@ -54,7 +54,7 @@ impl RoomFixture {
 
     /// Forwards the guest's presence to the room, as frame `sequence` of the guest's session.
     async fn forward_guest_presence(&mut self, sequence: u64, kind: PresenceType, flags: Flags) {
-        let content = if kind == PresenceType::Available { JOIN } else { "" };
+        let content = if kind == PresenceType::Available { MUC_JOIN_PAYLOAD } else { "" };
         let xml = format!("<presence xmlns='jabber:client'>{content}</presence>");
         let stanza = Envelope::read_standalone(xml.as_bytes()).expect("a stanza");
         let mut stanza = stanza.with_from(self.manager.jid(self.guest).clone()).with_to(self.guest_occupant_jid());

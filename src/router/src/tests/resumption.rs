@@ -182,7 +182,7 @@ async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let romeo = it.second.jid(it.contact).to_bare();
     it.first.send_xml(it.session, &chat(&romeo, "1"));
     it.first.process_frames_until_idle(Duration::from_millis(100)).await;
-    assert_eq!(it.first.unaccepted(it.session), 1);
+    assert_eq!(it.first.unaccepted_count(it.session), 1);
 
     let (juliet, number) = (it.juliet.clone(), it.session.number);
     let conflicting = async {
@@ -204,7 +204,7 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     set_active(&padua, &suspended, false);
     first.send_xml(session, &chat(&second.jid(contact).to_bare(), "1"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
-    assert_eq!(first.unaccepted(session), 1);
+    assert_eq!(first.unaccepted_count(session), 1);
 
     let leaving = async {
         close_during_resumption(&leader, &mut first, session).await;
@@ -235,7 +235,7 @@ async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     second.send_xml(contact, &chat(&juliet, "log-2"));
     // Her resumption timeout is longer than this.
     second.process_frames_until_idle(Duration::from_secs(60)).await;
-    assert_eq!(second.unaccepted(contact), 0);
+    assert_eq!(second.unaccepted_count(contact), 0);
     // Senders wait no longer than for a session whose manager is lost.
     let started = tokio::time::Instant::now();
     for id in ["log-3", "log-4", "log-5"] {

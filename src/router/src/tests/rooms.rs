@@ -57,7 +57,7 @@ impl RoomFixture {
         let session = manager.bind_available(account, "phone").await;
         join_room(manager, session, &self.room).await;
         if self.occupants.is_empty() {
-            configure(manager, session, &self.room, "").await;
+            configure_room(manager, session, &self.room, "").await;
         }
         self.occupants.push((manager_index, session, 0));
     }
@@ -118,10 +118,10 @@ impl RoomFixture {
         }
     }
 
-    fn unaccepted(&self) -> usize {
+    fn unaccepted_count(&self) -> usize {
         self.occupants
             .iter()
-            .map(|(manager_index, session, _)| self.managers[*manager_index].unaccepted(*session))
+            .map(|(manager_index, session, _)| self.managers[*manager_index].unaccepted_count(*session))
             .sum()
     }
 
@@ -129,7 +129,7 @@ impl RoomFixture {
     /// to leave.
     async fn assert_delivered(mut self) {
         eventually("everything is accepted", async {
-            while self.unaccepted() > 0 {
+            while self.unaccepted_count() > 0 {
                 self.process_frames_until_idle().await;
             }
         })
@@ -167,7 +167,7 @@ pub(super) async fn join_room(manager: &mut Manager, session: SessionId, room: &
 }
 
 /// Submits the room's configuration form with these fields, as the room's creator.
-pub(super) async fn configure(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
+pub(super) async fn configure_room(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>");
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
     manager.send_xml(session, &format!("<iq type='set' id='c' to='{room}'>{query}</iq>"));
@@ -245,7 +245,7 @@ async fn room_messages_wait_for_leaderless_occupant_shards() {
     fixture.managers[*manager_index].send_xml(*session, &xml);
     *sent += 1;
     eventually("the sender's message is accepted", async {
-        while fixture.unaccepted() > 0 {
+        while fixture.unaccepted_count() > 0 {
             fixture.process_frames_until_idle().await;
         }
     })
@@ -269,7 +269,7 @@ async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, true));
     fixture.set_show(0, "dnd");
     eventually("the next leader broadcasts the presence", async {
-        while fixture.unaccepted() > 0 {
+        while fixture.unaccepted_count() > 0 {
             fixture.process_frames_until_idle().await;
         }
     })
@@ -349,7 +349,7 @@ async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
     for (room, persistent) in [(&coven, 0), (&heath, 1)] {
         join_room(&mut manager, session, room).await;
         let field = format!("<field var='muc#roomconfig_persistentroom'><value>{persistent}</value></field>");
-        configure(&mut manager, session, room, &field).await;
+        configure_room(&mut manager, session, room, &field).await;
     }
     world.kill(ROUTER_NAMES[0]);
     world.start(ROUTER_NAMES[0]).await.expect("the router restarts");
@@ -397,7 +397,7 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
     fixture.world.kill(ROUTER_NAMES[0]);
     fixture.managers[manager_index].wait_for_new_leader(shard(&fixture.room), ROUTER_NAMES[0]).await;
     fixture.process_frames_until_idle().await;
-    assert_eq!(fixture.unaccepted(), 1);
+    assert_eq!(fixture.unaccepted_count(), 1);
 }
 
 /// P2, P5: the session's new manager can report the room's high-water mark to the next leader, even with no messages since the resumption.

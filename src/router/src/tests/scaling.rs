@@ -210,7 +210,7 @@ async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
 }
 
 /// Delays in milliseconds that span the time from a router persisting a recovery command until shortly after the recovery.
-const DELAYS_MS: std::ops::Range<u64> = 0..20;
+const FAULT_DELAYS_MS: std::ops::Range<u64> = 0..20;
 
 /// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
 async fn cluster_with_disks() -> UserPair {
@@ -228,7 +228,7 @@ async fn cluster_with_disks() -> UserPair {
 #[tokio::test(start_paused = true)]
 async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = cluster_with_disks().await;
-    for delay_ms in DELAYS_MS.step_by(4) {
+    for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         let survivor = ROUTER_NAMES[delay_ms as usize % ROUTER_NAMES.len()];
         recover_shard(&world, ShardId(0), world.router(survivor).node()).await;
         // A commit is persisted only with later entries, so append some. The router then sees the commit on restart.
@@ -253,7 +253,7 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
 #[tokio::test(start_paused = true)]
 async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
     let UserPair { world, mut manager, recipient_session, .. } = cluster_with_disks().await;
-    for delay_ms in DELAYS_MS.step_by(4) {
+    for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         for _ in 0..2 {
             recover_shard(&world, ShardId(0), world.router(ROUTER_NAMES[1]).node()).await;
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;

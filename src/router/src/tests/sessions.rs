@@ -300,7 +300,7 @@ async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
     for id in &ids {
         manager.send_xml(orchard, &chat(&juliet(), id));
         // Like a real manager, limit the unaccepted frames to a window.
-        if manager.unaccepted(orchard) > 200 {
+        if manager.unaccepted_count(orchard) > 200 {
             manager.wait_all_accepted(orchard).await;
         }
     }

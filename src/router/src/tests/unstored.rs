@@ -29,7 +29,7 @@ async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failove
     second.set_drop_deliveries(true);
     first.send_xml(sender_session, &chat(&recipient, "dropped"));
     tokio::join!(second.process_frames_until_idle(ONE_SECOND), first.process_frames_until_idle(ONE_SECOND));
-    assert_eq!(first.unaccepted(sender_session), 2, "the leader has a receipt for neither message");
+    assert_eq!(first.unaccepted_count(sender_session), 2, "the leader has a receipt for neither message");
 
     world.kill(RECIPIENT_LEADER);
     second.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;

@@ -80,9 +80,9 @@ pub(super) struct Node {
 #[derive(Default)]
 pub(super) struct Network {
     nodes: Mutex<HashMap<String, Node>>,
-    partitioned: Mutex<HashSet<String>>,
+    partitioned_nodes: Mutex<HashSet<String>>,
     /// Nodes that receive traffic, but whose outgoing traffic is dropped.
-    muted: Mutex<HashSet<String>>,
+    nodes_dropping_outgoing: Mutex<HashSet<String>>,
     /// Per node, the token that ends its links when it is partitioned.
     link_tokens: Mutex<HashMap<String, CancellationToken>>,
     /// Set to plant the bug `EpochNotChecked`: frames from old session epochs then look like current ones.
@@ -109,7 +109,7 @@ impl Network {
 
     /// Partitions a node from all others.
     pub(super) fn partition(&self, name: &str) {
-        self.partitioned.lock().insert(name.to_owned());
+        self.partitioned_nodes.lock().insert(name.to_owned());
         if let Some(links) = self.link_tokens.lock().remove(name) {
             links.cancel();
         }
@@ -117,7 +117,7 @@ impl Network {
 
     /// Ends a node's partition.
     pub(super) fn heal(&self, name: &str) {
-        self.partitioned.lock().remove(name);
+        self.partitioned_nodes.lock().remove(name);
     }
 
     /// Breaks a node's links, like a connection reset. They can be reopened immediately.
@@ -129,21 +129,21 @@ impl Network {
     /// Starts a one-way partition. The node still receives, but its frames wait until their link breaks, and its RPC requests and responses
     /// are lost.
     pub(super) fn drop_outgoing(&self, name: &str) {
-        self.muted.lock().insert(name.to_owned());
+        self.nodes_dropping_outgoing.lock().insert(name.to_owned());
     }
 
     /// Ends the one-way partition started by `drop_outgoing`.
     pub(super) fn restore_outgoing(&self, name: &str) {
-        self.muted.lock().remove(name);
+        self.nodes_dropping_outgoing.lock().remove(name);
     }
 
-    fn is_muted(&self, name: &str) -> bool {
-        self.muted.lock().contains(name)
+    fn drops_outgoing(&self, name: &str) -> bool {
+        self.nodes_dropping_outgoing.lock().contains(name)
     }
 
     pub(super) fn reachable_node(&self, from: &str, to: &str) -> Result<Node, LinkError> {
-        let partitioned = self.partitioned.lock();
-        let is_reachable = !partitioned.contains(from) && !partitioned.contains(to) && !self.is_muted(from);
+        let partitioned = self.partitioned_nodes.lock();
+        let is_reachable = !partitioned.contains(from) && !partitioned.contains(to) && !self.drops_outgoing(from);
         let node = self.nodes.lock().get(to).cloned();
         // A router that is stopping accepts no more links.
         node.filter(|node| is_reachable && !node.router.cancel.is_cancelled())
@@ -181,7 +181,7 @@ impl Network {
     ) {
         while let Some(frame) = from.recv().await {
             let dead_at = tokio::time::Instant::now() + KEEPALIVE_TIMEOUT;
-            while self.is_muted(&ends[sender_index]) {
+            while self.drops_outgoing(&ends[sender_index]) {
                 if tokio::time::Instant::now() >= dead_at {
                     return;
                 }
@@ -235,14 +235,14 @@ impl RouterDialer {
         self.network.reachable_node(&self.from, address)
     }
 
-    fn raft(&self, to: &RouterInfo) -> Result<RaftHost, LinkError> {
+    fn raft_host(&self, to: &RouterInfo) -> Result<RaftHost, LinkError> {
         Ok(self.reachable_node(&to.address)?.raft)
     }
 
     /// Checks whether a response can get back. The request may have taken effect even if it cannot.
     fn check_reply_path(&self, from: &RouterInfo) -> Result<(), LinkError> {
         self.reachable_node(&from.address)?;
-        match self.network.is_muted(&from.address) {
+        match self.network.drops_outgoing(&from.address) {
             true => Err(LinkError::Unreachable { address: from.address.to_string(), reason: "mute".into() }),
             false => Ok(()),
         }
@@ -257,26 +257,26 @@ impl RouterDialer {
 impl RaftDialer for RouterDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
         let check_reply = self.network.acked_entries.observe_append(&request);
-        let reply = self.raft(to)?.append(request).await?;
+        let reply = self.raft_host(to)?.append(request).await?;
         check_reply(&reply);
         self.check_reply_path(to)?;
         Ok(reply)
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        let reply = self.raft(to)?.vote(request).await?;
+        let reply = self.raft_host(to)?.vote(request).await?;
         self.check_reply_path(to)?;
         Ok(reply)
     }
 
     async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        let reply = self.raft(to)?.snapshot(request).await?;
+        let reply = self.raft_host(to)?.snapshot(request).await?;
         self.check_reply_path(to)?;
         Ok(reply)
     }
 
     async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        Ok(self.raft(to)?.transfer(request).await?)
+        Ok(self.raft_host(to)?.transfer(request).await?)
     }
 }
 
@@ -351,7 +351,7 @@ pub(super) struct World {
     /// The modules of the only virtual host.
     modules: Vec<Arc<dyn Module>>,
     /// The names of all routers ever started.
-    names: Mutex<Vec<&'static str>>,
+    router_names: Mutex<Vec<&'static str>>,
     /// The addresses that each router is configured to join. Empty for a single-router cluster.
     join_addresses: Vec<String>,
     /// The routers' disks by name, if they have disks.
@@ -393,7 +393,7 @@ impl World {
             store: Arc::new(MemoryStore::default()),
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
             module,
-            names: Mutex::default(),
+            router_names: Mutex::default(),
             join_addresses: names.iter().filter(|_| names.len() > 1).map(|name| (*name).to_owned()).collect(),
             disks: have_disks.then(|| {
                 ROUTER_NAMES
@@ -428,7 +428,7 @@ impl World {
 
     /// The routers that can be reached and are in the cluster.
     pub(super) fn live_routers(&self) -> Vec<Arc<Router>> {
-        let partitioned = self.network.partitioned.lock();
+        let partitioned = self.network.partitioned_nodes.lock();
         let nodes = self.network.nodes.lock();
         let live = nodes.iter().filter(|(name, _)| !partitioned.contains(*name)).map(|(_, node)| node.router.clone());
         live.filter(|router| !router.cancel.is_cancelled()).collect()
@@ -446,7 +446,7 @@ impl World {
 
     /// The names of all routers ever started, in order, except [`TEMPORARY_ROUTER`].
     pub(super) fn permanent_routers(&self) -> Vec<&'static str> {
-        self.names.lock().iter().copied().filter(|name| *name != TEMPORARY_ROUTER).collect()
+        self.router_names.lock().iter().copied().filter(|name| *name != TEMPORARY_ROUTER).collect()
     }
 
     /// A router's disk.
@@ -456,8 +456,8 @@ impl World {
 
     /// Starts a router. One that replaces a killed router gets that router's disk, or starts empty if the routers have no disks.
     pub(super) async fn start(&self, name: &'static str) -> Result<(), JoinError> {
-        if !self.names.lock().contains(&name) {
-            self.names.lock().push(name);
+        if !self.router_names.lock().contains(&name) {
+            self.router_names.lock().push(name);
         }
         let node = self.new_node(name);
         self.network.nodes.lock().insert(name.to_owned(), node.clone());
@@ -568,15 +568,15 @@ impl World {
                 .filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
             Some((*name, shard_leader.state.term()))
         };
-        self.names.lock().iter().filter_map(leads).collect()
+        self.router_names.lock().iter().filter_map(leads).collect()
     }
 
     /// The reachable router that believes that it leads a shard.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
         let leads = |name: &&&str| {
-            !self.network.partitioned.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some()
+            !self.network.partitioned_nodes.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some()
         };
-        self.names.lock().iter().find(leads).copied()
+        self.router_names.lock().iter().find(leads).copied()
     }
 
     /// An account whose shard this router leads.

@@ -51,10 +51,10 @@ impl Manager {
                     None => self.send_to_router(router, receipt_frame),
                 }
             }
-            Some(ToManager::Accepted { session, sequence, .. }) => self.accept(session, sequence),
+            Some(ToManager::Accepted { session, sequence, .. }) => self.accept_up_to(session, sequence),
             Some(ToManager::Close { session, epoch, error }) => {
                 if let Some(session) = self.sessions.get_mut(&session).filter(|it| it.bound.epoch == epoch) {
-                    session.closed = Some(error.condition);
+                    session.close_condition = Some(error.condition);
                 }
             }
             Some(ToManager::NotLeader { request, leader }) => {
@@ -110,10 +110,10 @@ impl Manager {
                 epoch: session.bound.epoch,
                 jid: session.bound.jid.clone(),
                 stream: session.stream,
-                received: Sequence(session.received),
-                delivered: Sequence(session.delivered()),
-                accepted: Sequence(session.accepted),
-                sent: Sequence(session.accepted + session.window.len() as u64),
+                received: Sequence(session.last_received_sequence),
+                delivered: Sequence(session.last_delivered_sequence()),
+                accepted: Sequence(session.last_accepted_sequence),
+                sent: Sequence(session.last_accepted_sequence + session.unaccepted_events.len() as u64),
                 received_messages: session.received_messages.clone(),
                 high_water_marks: session.high_water_marks.clone(),
             };
@@ -141,11 +141,11 @@ impl Manager {
             Announced::Continues { accepted, needs_restore, .. } => {
                 session.announced_term = None;
                 let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
-                let (last, is_detached) = (Sequence(session.received), session.is_detached);
-                while session.accepted < accepted.0 && session.window.pop_front().is_some() {
-                    session.accepted += 1;
+                let (last, is_detached) = (Sequence(session.last_received_sequence), session.is_detached);
+                while session.last_accepted_sequence < accepted.0 && session.unaccepted_events.pop_front().is_some() {
+                    session.last_accepted_sequence += 1;
                 }
-                let to_retransmit: Vec<_> = session.window.iter().cloned().zip(session.accepted + 1..).collect();
+                let to_retransmit: Vec<_> = session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();
                 let epoch = session.bound.epoch;
                 if !restored.is_empty() {
                     self.send(id.shard, ToRouter::Restore { session: id, epoch, last, stanzas: restored.into() });
@@ -157,12 +157,12 @@ impl Manager {
                     self.send(id.shard, ToRouter::Detached { session: id, epoch });
                 }
             }
-            Announced::Unknown => session.closed = Some(StreamCondition::Reset),
+            Announced::Unknown => session.close_condition = Some(StreamCondition::Reset),
             Announced::NotLeader(leader) => {
-                if self.to_reannounce.is_empty() {
+                if self.sessions_to_reannounce.is_empty() {
                     self.reannounce_at = Instant::now() + REANNOUNCE_DELAY;
                 }
-                self.to_reannounce.insert(id);
+                self.sessions_to_reannounce.insert(id);
                 self.update_leaders(vec![leader]);
             }
         }
@@ -170,7 +170,7 @@ impl Manager {
 
     /// Whether a session's client has closed its stream, and the router has not accepted the `Ended` frame yet.
     fn is_stream_closing(&self, id: SessionId) -> bool {
-        self.sessions.get(&id).is_some_and(|session| matches!(session.window.back(), Some(Inbound::Ended(_))))
+        self.sessions.get(&id).is_some_and(|session| matches!(session.unaccepted_events.back(), Some(Inbound::Ended(_))))
     }
 
     /// Handles a delivery from the leader of a term. Returns `false` if the session must get it from another leader.
@@ -186,15 +186,15 @@ impl Manager {
         if !session.announced_term.map_or(is_from_leader, |announced| announced == term) {
             return false;
         }
-        if sequence.0 <= session.received {
+        if sequence.0 <= session.last_received_sequence {
             session.duplicate_count += 1;
             return true;
         }
-        if sequence.0 > session.received + 1 {
+        if sequence.0 > session.last_received_sequence + 1 {
             assert!(session.announced_term.is_some(), "{}: a frame is missing before {sequence:?}", session.bound.jid);
             return false;
         }
-        session.received += 1;
+        session.last_received_sequence += 1;
         session.received_messages.record_stanza(stanza);
         if let Some(entry) = BroadcastEntry::from_envelope(stanza) {
             session.high_water_marks.record_stanza(stanza, entry);
@@ -203,16 +203,16 @@ impl Manager {
         let epoch = session.bound.epoch;
         if let Some(unacked_queue) = &mut session.unacked_queue {
             unacked_queue.push_back(Arc::new(stanza.clone()));
-        } else if !self.not_reading.contains(&id) {
+        } else if !self.stalled_sessions.contains(&id) {
             self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
         }
         true
     }
 
-    fn accept(&mut self, id: SessionId, sequence: Sequence) {
+    fn accept_up_to(&mut self, id: SessionId, sequence: Sequence) {
         if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.announced_term.is_none()) {
-            while session.accepted < sequence.0 && session.window.pop_front().is_some() {
-                session.accepted += 1;
+            while session.last_accepted_sequence < sequence.0 && session.unaccepted_events.pop_front().is_some() {
+                session.last_accepted_sequence += 1;
             }
         }
     }

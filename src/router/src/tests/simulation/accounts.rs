@@ -70,7 +70,7 @@ async fn run_with_faults(
     harness.add_users(OFFLINE_USERS).await;
     harness.settle().await;
     let seen = (0..).zip(&harness.users).map(|(number, user)| {
-        (number, Account { events: user.events.clone(), archive: harness.archive(&account(number)), reverse_ids: None })
+        (number, Account { events: user.events.clone(), archive: harness.archived_messages(&account(number)), reverse_ids: None })
     });
     let history = History(seen.collect());
     let mut violations = harness.cluster_violations();
@@ -80,11 +80,11 @@ async fn run_with_faults(
 
 /// Occasionally kills a connection manager with all its connections, or drains one. A replacement starts after a while.
 fn inject_manager_fault(Harness { managers, users, rng, .. }: &mut Harness<ChatUser>) {
-    let running = managers.running();
+    let running = managers.running_numbers();
     let manager = running[rng.below(running.len())];
     match (running.len() == MANAGERS, rng.below(1_000)) {
         (false, 0..20) => managers.start(),
-        (true, 0) => managers.drain(manager, rng.milliseconds(5_000..30_000)),
+        (true, 0) => managers.drain(manager, rng.duration_from_ms(5_000..30_000)),
         (true, 1..3) => {
             managers.kill(manager);
             let connected = users.iter_mut().filter(|user| user.client.manager() == Some(manager));

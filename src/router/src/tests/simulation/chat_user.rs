@@ -39,13 +39,13 @@ fn is_archive_result(stanza: &Envelope) -> bool {
 }
 
 /// Parses a message's body as a `Line`. Fails if the body is not one.
-pub(super) fn parse_line(stanza: &Envelope) -> Result<TestMessage, String> {
+pub(super) fn parse_test_message(stanza: &Envelope) -> Result<TestMessage, String> {
     let body = stanza.to_element().ok().and_then(|it| it.child(ns::CLIENT, "body").map(Element::text));
     TestMessage::from_text(RUN_NAME, &body.unwrap_or_default())
 }
 
 fn received_event(stanza: &Envelope) -> Event {
-    match parse_line(stanza) {
+    match parse_test_message(stanza) {
         Ok(line) => Event::Received(line),
         Err(text) => Event::Altered(text),
     }
@@ -81,7 +81,7 @@ impl SimulatedUser for ChatUser {
             ClientEvent::Resumed => self.record(Event::Resumed),
             ClientEvent::Received(stanza) => self.handle_stanza(&stanza),
             ClientEvent::Acked(stanza) => {
-                parse_line(&stanza).into_iter().for_each(|line| self.record(Event::Acked(line)))
+                parse_test_message(&stanza).into_iter().for_each(|line| self.record(Event::Acked(line)))
             }
             ClientEvent::Disconnected => self.record(Event::Disconnected),
         }
@@ -102,7 +102,7 @@ impl ChatUser {
         }
         self.client.send_xml("<presence/>");
         for stanza in unacked {
-            if let Ok(line) = parse_line(&stanza) {
+            if let Ok(line) = parse_test_message(&stanza) {
                 self.record(Event::Resent(line));
                 self.client.send(stanza);
             }

@@ -51,11 +51,11 @@ pub(super) struct Client {
     account: BareJid,
     connection: Option<Connection>,
     /// An abandoned connection that the manager still considers open.
-    abandoned: Option<Connection>,
+    abandoned_connection: Option<Connection>,
     /// The session's resumption id and its count of received stanzas.
     resumption: Option<Resumption>,
     /// The number of stanzas that the server has acked in this session.
-    acked: u32,
+    acked_count: u32,
     /// The unacked stanzas, oldest first.
     unacked: VecDeque<Envelope>,
     events: VecDeque<ClientEvent>,
@@ -94,7 +94,7 @@ impl Client {
     /// Creates a disconnected client.
     pub(super) fn new(account: BareJid) -> Self {
         let (unacked, events) = (VecDeque::new(), VecDeque::new());
-        Self { account, connection: None, abandoned: None, resumption: None, acked: 0, unacked, events }
+        Self { account, connection: None, abandoned_connection: None, resumption: None, acked_count: 0, unacked, events }
     }
 
     /// The number of the manager that the client is connected to.
@@ -166,13 +166,13 @@ impl Client {
 
     /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned`].
     pub(super) fn abandon_connection(&mut self) {
-        self.abandoned = self.connection.take();
+        self.abandoned_connection = self.connection.take();
         self.events.push_back(ClientEvent::Disconnected);
     }
 
     /// Closes the abandoned connection, so that its manager notices the loss.
     pub(super) fn close_abandoned(&mut self) {
-        self.abandoned = None;
+        self.abandoned_connection = None;
     }
 
     fn send_command(&mut self, command: &Command) {
@@ -218,7 +218,7 @@ impl Client {
                 Action::Restart => self.connection().scanner = Scanner::new(Limits::REPARSE),
                 Action::NotResumed(failed) => {
                     self.resumption = None;
-                    self.ack_up_to(failed.handled.unwrap_or(self.acked));
+                    self.ack_up_to(failed.handled.unwrap_or(self.acked_count));
                 }
                 Action::Established { .. } => {
                     self.connection().negotiation = None;
@@ -242,7 +242,7 @@ impl Client {
     fn handle_notice(&mut self, notice: Notice) {
         match notice {
             Notice::Enabled { id: Some(previous), .. } => {
-                (self.resumption, self.acked) = (Some(Resumption { previous, handled: 0 }), 0);
+                (self.resumption, self.acked_count) = (Some(Resumption { previous, handled: 0 }), 0);
                 self.events.push_back(ClientEvent::SessionStarted(self.unacked.drain(..).collect()));
             }
             Notice::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
@@ -253,8 +253,8 @@ impl Client {
     }
 
     fn ack_up_to(&mut self, handled: u32) {
-        assert!(handled >= self.acked, "the ack count of {} decreased to {handled}", self.account);
-        for _ in std::mem::replace(&mut self.acked, handled)..handled {
+        assert!(handled >= self.acked_count, "the ack count of {} decreased to {handled}", self.account);
+        for _ in std::mem::replace(&mut self.acked_count, handled)..handled {
             let stanza = self.unacked.pop_front().expect("the server acks only stanzas that were sent");
             self.events.push_back(ClientEvent::Acked(stanza));
         }

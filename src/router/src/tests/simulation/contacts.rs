@@ -33,7 +33,7 @@ pub(super) async fn run(seed: u64, bug: Option<Bug>) -> Outcome {
     let mut harness = Harness::<RosterUser>::new(start_routers(seed, Vec::new()).await, seed, bug);
     // Delay the store, so that some leaderships end between a write and its notifications.
     let rng = Mutex::new(Rng::new(seed, 5));
-    harness.world.store.set_latency(move || sleep(rng.lock().milliseconds(0..150)));
+    harness.world.store.set_latency(move || sleep(rng.lock().duration_from_ms(0..150)));
     harness.add_users(USERS).await;
     let mut subscriptions = Subscriptions::default();
     nemesis::run_with_faults(nemesis::SINGLE_FAULTS, seed, &mut harness, 0..80, |harness| {
@@ -117,7 +117,7 @@ impl Subscriptions {
         let user = &users[one as usize];
         let mut violations = user.violations.clone();
         violations
-            .extend(user.unanswered.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))));
+            .extend(user.unanswered_iq_ids.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))));
         for other in 0..USERS {
             let (known, expected) = (user.subscription(other), self.subscription(one, other));
             if known != expected {

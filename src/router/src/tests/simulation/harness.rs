@@ -63,7 +63,7 @@ pub(super) struct Harness<P> {
     /// How many stanzas the users have sent.
     pub(super) sent: Arc<AtomicUsize>,
     pub(super) rng: Rng,
-    leaders: LeaderChecker,
+    leader_checker: LeaderChecker,
 }
 
 impl<P: SimulatedUser> Harness<P> {
@@ -83,7 +83,7 @@ impl<P: SimulatedUser> Harness<P> {
         let mut managers = Managers::new(world.network.clone(), resume_timeout);
         (0..MANAGERS).for_each(|_| managers.start());
         let (world, rng) = (Arc::new(world), Rng::new(seed, 0));
-        Self { world, managers, users: Vec::new(), sent: Arc::default(), rng, leaders: LeaderChecker::default() }
+        Self { world, managers, users: Vec::new(), sent: Arc::default(), rng, leader_checker: LeaderChecker::default() }
     }
 
     /// Creates and logs in `count` more users.
@@ -104,7 +104,7 @@ impl<P: SimulatedUser> Harness<P> {
     /// Advances time, then lets every user process its client's events.
     pub(super) async fn advance(&mut self, time: Duration) {
         sleep(time).await;
-        self.leaders.sample(&self.world);
+        self.leader_checker.sample(&self.world);
         for user in &mut self.users {
             while let Some(event) = user.client().poll_event() {
                 user.handle_event(event);
@@ -119,7 +119,7 @@ impl<P: SimulatedUser> Harness<P> {
     pub(super) fn ensure_connected(&mut self, index: usize) -> bool {
         let client = self.users[index].client();
         if client.manager().is_none() {
-            let running = self.managers.running();
+            let running = self.managers.running_numbers();
             let manager = running[self.rng.below(running.len())];
             client.connect(manager, self.managers.connect(manager));
         }
@@ -151,17 +151,17 @@ impl<P: SimulatedUser> Harness<P> {
     }
 
     /// The messages in an archive.
-    pub(super) fn archive(&self, of: &BareJid) -> Vec<ArchivedMessage> {
+    pub(super) fn archived_messages(&self, of: &BareJid) -> Vec<ArchivedMessage> {
         let row = |entry: MessageEntry| {
             let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
-            ArchivedMessage { id: entry.id.to_string(), test_message: chat_user::parse_line(&stanza) }
+            ArchivedMessage { id: entry.id.to_string(), test_message: chat_user::parse_test_message(&stanza) }
         };
         self.world.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
     /// Returns the cluster's own rule violations. Call it after the cluster has settled.
     pub(super) fn cluster_violations(&self) -> Vec<RuleViolation> {
-        let mut violations = self.leaders.violations.clone();
+        let mut violations = self.leader_checker.violations.clone();
         violations
             .extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
         let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));

@@ -22,7 +22,7 @@ pub(super) struct Managers {
     /// Indexed by number. `None` once a manager no longer accepts connections.
     handles: Vec<Option<Handle>>,
     /// The tasks of managers that are shutting down.
-    stopping: JoinSet<()>,
+    shutdown_tasks: JoinSet<()>,
     certificates: TempDir,
     /// How long a detached session stays resumable.
     resume_timeout: Duration,
@@ -32,7 +32,7 @@ impl Managers {
     /// Creates an empty set of managers.
     pub(super) fn new(network: Arc<Network>, resume_timeout: Duration) -> Self {
         let certificates = TempDir::new().expect("a directory");
-        Self { network, handles: Vec::new(), stopping: JoinSet::new(), certificates, resume_timeout }
+        Self { network, handles: Vec::new(), shutdown_tasks: JoinSet::new(), certificates, resume_timeout }
     }
 
     /// Starts another manager.
@@ -56,7 +56,7 @@ impl Managers {
     }
 
     /// The numbers of the managers that accept connections.
-    pub(super) fn running(&self) -> Vec<usize> {
+    pub(super) fn running_numbers(&self) -> Vec<usize> {
         (0..self.handles.len()).filter(|number| self.handles[*number].is_some()).collect()
     }
 
@@ -68,14 +68,14 @@ impl Managers {
     /// Kills a manager and cuts it off from all routers. Its clients must stop reading.
     pub(super) fn kill(&mut self, number: usize) {
         self.network.partition(&manager_name(number));
-        self.stopping.spawn(self.handles[number].take().expect("the manager is running").shutdown());
+        self.shutdown_tasks.spawn(self.handles[number].take().expect("the manager is running").shutdown());
     }
 
     /// Drains and stops a manager, as an operator would.
     pub(super) fn drain(&mut self, number: usize, timeout: Duration) {
         let timing = DrainTiming { timeout, delay: Duration::ZERO };
         let (manager, network) = (self.handles[number].take().expect("the manager is running"), self.network.clone());
-        self.stopping.spawn(async move {
+        self.shutdown_tasks.spawn(async move {
             manager.drain(timing).await;
             network.partition(&manager_name(number));
         });

@@ -102,7 +102,7 @@ const FAULTS_TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for electing a successor.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many stanzas should be sent during the faults.
-const STANZAS_TARGET: usize = 200;
+const SENT_STANZAS_TARGET: usize = 200;
 
 /// Runs both fault sequences concurrently until enough stanzas were sent, then prints the faults. Meanwhile calls `user_action` repeatedly,
 /// each time after a random pause from `pause_range_ms`.
@@ -123,7 +123,7 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
             return println!("seed {seed}: {:?}", injected.expect("the fault task does not panic"));
         }
         assert!(start.elapsed() < FAULTS_TIMEOUT, "the faults timed out: the routers never recover");
-        let pause = harness.rng.milliseconds(pause_range_ms.clone());
+        let pause = harness.rng.duration_from_ms(pause_range_ms.clone());
         harness.advance(pause).await;
         user_action(harness);
     }
@@ -138,11 +138,11 @@ async fn inject_faults(
 ) -> Vec<String> {
     let (start, routers, mut injected) = (Instant::now(), world.permanent_routers(), Vec::new());
     let is_enough = || {
-        let enough = if start.elapsed() > SOFT_TIME_LIMIT { ACKED_STANZAS_MIN } else { STANZAS_TARGET };
+        let enough = if start.elapsed() > SOFT_TIME_LIMIT { ACKED_STANZAS_MIN } else { SENT_STANZAS_TARGET };
         sent.load(Ordering::Relaxed) >= enough || start.elapsed() > HARD_TIME_LIMIT
     };
     while injected.len() < FAULTS_MIN || !is_enough() {
-        sleep(rng.milliseconds(0..8_000)).await;
+        sleep(rng.duration_from_ms(0..8_000)).await;
         let fault = faults[rng.below(faults.len())];
         let router = routers[rng.below(routers.len())];
         injected.push(format!("{fault:?} {router}"));
@@ -156,19 +156,19 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
     match fault {
         Fault::Crash => {
             world.crash(router);
-            sleep(rng.milliseconds(1..10_000)).await;
+            sleep(rng.duration_from_ms(1..10_000)).await;
             world.start(router).await.expect("the router rejoins");
         }
         Fault::Restart => {
             world.stop(router).await;
-            sleep(rng.milliseconds(1..2_000)).await;
+            sleep(rng.duration_from_ms(1..2_000)).await;
             world.start(router).await.expect("the router rejoins");
         }
         Fault::DoubleFailover => double_failover(world, router, rng).await,
         Fault::ReplaceDisk => {
             world.crash(router);
             world.disk(router).replace();
-            sleep(rng.milliseconds(1..10_000)).await;
+            sleep(rng.duration_from_ms(1..10_000)).await;
             world.start(router).await.expect("the router replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
             eventually("the new disk has caught up", world.wait_until_settled()).await;
@@ -176,7 +176,7 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
         Fault::TemporaryRouter => {
             world.disk(TEMPORARY_ROUTER).replace();
             world.start(TEMPORARY_ROUTER).await.expect("the temporary router is admitted");
-            sleep(rng.milliseconds(1..10_000)).await;
+            sleep(rng.duration_from_ms(1..10_000)).await;
             while world.run_cluster_command(decommission(TEMPORARY_ROUTER)).await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
@@ -185,19 +185,19 @@ async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng
         }
         Fault::Isolate => {
             world.network.partition(router);
-            sleep(rng.milliseconds(10..20_000)).await;
+            sleep(rng.duration_from_ms(10..20_000)).await;
             world.network.heal(router);
         }
         Fault::OneWayPartition => {
             world.network.drop_outgoing(router);
-            sleep(rng.milliseconds(10..20_000)).await;
+            sleep(rng.duration_from_ms(10..20_000)).await;
             world.network.restore_outgoing(router);
         }
         Fault::BreakLinks => world.network.break_links(router),
         Fault::ClockJump => clock::jump(rng.below(7_200) as i64 - 3_600),
         Fault::StallStore => {
             world.store.hold();
-            sleep(rng.milliseconds(1..5_000)).await;
+            sleep(rng.duration_from_ms(1..5_000)).await;
             world.store.release();
         }
         Fault::DelayStoreReplies => {
@@ -238,9 +238,9 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
         .expect("the cluster has a third router");
     world.network.partition(second);
     world.crash(third);
-    sleep(rng.milliseconds(1..1_000)).await;
+    sleep(rng.duration_from_ms(1..1_000)).await;
     let (one, other) = tokio::join!(world.start(first), world.start(third));
     one.and(other).expect("both routers rejoin");
-    sleep(rng.milliseconds(1..10_000)).await;
+    sleep(rng.duration_from_ms(1..10_000)).await;
     world.network.heal(second);
 }

@@ -17,7 +17,7 @@ use super::runs::{Outcome, RuleViolation};
 use crate::tests::world::eventually;
 
 const PHONES: u32 = 8;
-const FAULTS: usize = 6;
+const FAULTS_PER_RUN: usize = 6;
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time between two faults, in which the leaders notice a lost manager and replicate its sessions.
 const FAULT_INTERVAL: Duration = Duration::from_secs(15);
@@ -52,7 +52,7 @@ pub(super) async fn run(seed: u64) -> Outcome {
     harness.wait_until_acked().await;
 
     let mut phones = Phones { harness, asleep_until: vec![start; PHONES as usize] };
-    for _ in 0..FAULTS {
+    for _ in 0..FAULTS_PER_RUN {
         phones.inject_fault().await;
         phones.send_messages_for(FAULT_INTERVAL).await;
     }
@@ -69,7 +69,7 @@ pub(super) async fn run(seed: u64) -> Outcome {
     let seen = harness.users.iter().map(|it| {
         (
             it.number,
-            Account { events: it.events.clone(), archive: harness.archive(&account(it.number)), reverse_ids: None },
+            Account { events: it.events.clone(), archive: harness.archived_messages(&account(it.number)), reverse_ids: None },
         )
     });
     let history = History(seen.collect());
@@ -97,7 +97,7 @@ impl Phones {
             world.start(router).await.expect("the router rejoins");
         });
         if !is_crash {
-            let end = Instant::now() + self.harness.rng.milliseconds(0..60);
+            let end = Instant::now() + self.harness.rng.duration_from_ms(0..60);
             while Instant::now() < end {
                 self.harness.advance(Duration::from_millis(1)).await;
                 self.random_user_action();
@@ -111,7 +111,7 @@ impl Phones {
 
     fn kill_manager(&mut self) {
         let Harness { managers, users, rng, .. } = &mut self.harness;
-        let running = managers.running();
+        let running = managers.running_numbers();
         let manager = running[rng.below(running.len())];
         managers.kill(manager);
         let connected = users.iter_mut().filter(|phone| phone.client.manager() == Some(manager));
@@ -122,7 +122,7 @@ impl Phones {
     async fn send_messages_for(&mut self, time: Duration) {
         let end = Instant::now() + time;
         while Instant::now() < end {
-            let pause = self.harness.rng.milliseconds(0..400);
+            let pause = self.harness.rng.duration_from_ms(0..400);
             self.harness.advance(pause).await;
             self.random_user_action();
         }
@@ -137,7 +137,7 @@ impl Phones {
         match self.harness.rng.below(20) {
             0 => {
                 phone.client.drop_connection();
-                self.asleep_until[index] = Instant::now() + self.harness.rng.milliseconds(0..40_000);
+                self.asleep_until[index] = Instant::now() + self.harness.rng.duration_from_ms(0..40_000);
             }
             1..5 => phone.client.send_ack(),
             5..8 => phone.send_message((phone.number + 2) % PHONES),

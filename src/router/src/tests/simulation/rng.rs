@@ -33,11 +33,11 @@ impl Rng {
     }
 
     /// A random duration within a range of milliseconds.
-    pub(super) fn milliseconds(&mut self, range: Range<u64>) -> Duration {
+    pub(super) fn duration_from_ms(&mut self, range: Range<u64>) -> Duration {
         Duration::from_millis(range.start + self.next_u64() % (range.end - range.start))
     }
     /// A random frame delay: usually zero, but occasionally long.
     pub(super) fn frame_delay(&mut self) -> Duration {
-        if self.one_in(60) { self.milliseconds(1..1_000) } else { Duration::ZERO }
+        if self.one_in(60) { self.duration_from_ms(1..1_000) } else { Duration::ZERO }
     }
 }

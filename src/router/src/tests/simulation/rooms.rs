@@ -21,14 +21,14 @@ use super::bugs::Bug;
 use super::chat_user::ChatUser;
 use super::harness::{Harness, start_routers};
 use super::join_state::{JoinState, is_present};
-use super::message_order::out_of_order;
+use super::message_order::order_violations;
 use super::nemesis;
 use super::occupants::{is_last_message_refused, unexpected_changes};
 use super::runs::{Outcome, RuleViolation};
 use crate::tests::world::eventually;
 
 const DOMAIN: &str = "rooms.example.com";
-const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
+const MUC_JOIN_PAYLOAD: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 /// The first room number. Lower numbers are accounts.
 const FIRST_ROOM_NUMBER: u32 = 1_000;
 const ROOMS: usize = 2;
@@ -97,7 +97,7 @@ async fn join_all(harness: &mut Harness<ChatUser>) {
 
 fn join(user: &mut ChatUser, room: usize) {
     let (room, nick) = (room_jid(room_number(room)).expect("a room"), format!("talker-{}", user.number));
-    user.client.send_xml(&format!("<presence to='{room}/{nick}'>{JOIN}</presence>"));
+    user.client.send_xml(&format!("<presence to='{room}/{nick}'>{MUC_JOIN_PAYLOAD}</presence>"));
     // The first occupant creates the room and unlocks it for the others.
     if user.number == 0 {
         let form = "<x xmlns='jabber:x:data' type='submit'/>";
@@ -137,7 +137,7 @@ fn random_visitor_action(harness: &mut Harness<ChatUser>) {
     match state {
         JoinState::Outside => {
             let id = harness.rng.below(usize::MAX).to_string();
-            visitor.client.send_xml(&format!("<presence id='{id}' to='{to}'>{JOIN}</presence>"));
+            visitor.client.send_xml(&format!("<presence id='{id}' to='{to}'>{MUC_JOIN_PAYLOAD}</presence>"));
             visitor.occupancy_changes.retain(|it| it.room != room);
             *state = JoinState::Joining(id);
         }
@@ -186,7 +186,7 @@ fn room_violations(harness: &Harness<ChatUser>) -> Vec<RuleViolation> {
         violations.push(RuleViolation::new("SessionKept", format!("{} was disconnected by a router", closed.number)));
     }
     for room in (0..ROOMS).map(room_number) {
-        let archive = harness.archive(&room_jid(room).expect("a room"));
+        let archive = harness.archived_messages(&room_jid(room).expect("a room"));
         for occupant in &harness.users {
             let found_violations = violations_for(&harness.users, occupant, room, &archive).into_iter();
             violations.extend(found_violations.map(|RuleViolation { rule, details }| {
@@ -214,7 +214,7 @@ fn violations_for(
         .retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
     let mut found_violations: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
     found_violations
-        .extend(out_of_order(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
+        .extend(order_violations(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
     if has_lost_session(occupant) || is_visitor(occupant.number) {
         return found_violations;
     }

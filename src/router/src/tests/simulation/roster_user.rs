@@ -25,7 +25,7 @@ pub(super) struct RosterUser {
     pub(super) contact_presence: BTreeMap<u32, String>,
     roster: BTreeMap<u32, Subscription>,
     /// The ids of this client's unanswered requests.
-    pub(super) unanswered: BTreeSet<String>,
+    pub(super) unanswered_iq_ids: BTreeSet<String>,
     /// The ids of the requests that this session has received.
     received_requests: BTreeSet<String>,
     pub(super) violations: Vec<RuleViolation>,
@@ -41,7 +41,7 @@ impl SimulatedUser for RosterUser {
             presence_id: String::new(),
             contact_presence: BTreeMap::new(),
             roster: BTreeMap::new(),
-            unanswered: BTreeSet::new(),
+            unanswered_iq_ids: BTreeSet::new(),
             received_requests: BTreeSet::new(),
             violations: Vec::new(),
         }
@@ -74,7 +74,7 @@ impl RosterUser {
 
     /// Whether the client has nothing pending.
     pub(super) fn is_idle(&self) -> bool {
-        self.client.is_fully_acked() && self.unanswered.is_empty()
+        self.client.is_fully_acked() && self.unanswered_iq_ids.is_empty()
     }
 
     /// Sends a presence with a new, unique id.
@@ -92,7 +92,7 @@ impl RosterUser {
     pub(super) fn send_iq(&mut self, attributes: &str, payload: &str) {
         let id = self.next_id();
         self.send_xml(&format!("<iq id='{id}' {attributes}>{payload}</iq>"));
-        self.unanswered.insert(id);
+        self.unanswered_iq_ids.insert(id);
     }
 
     fn send_xml(&mut self, xml: &str) {
@@ -126,7 +126,7 @@ impl RosterUser {
                 }
                 self.client.send(Envelope { from: None, ..stanza.result(None) });
             }
-            (StanzaType::Iq(kind), _) if self.unanswered.remove(&id) => match (kind, from) {
+            (StanzaType::Iq(kind), _) if self.unanswered_iq_ids.remove(&id) => match (kind, from) {
                 (IqType::Error, None) => {
                     self.violations.push(RuleViolation::new("AllAnswered", format!("{id} has failed")))
                 }

@@ -87,14 +87,14 @@ impl Outcome {
 
     fn parse(output: String) -> Self {
         /// Parses the report's next field as a number.
-        fn number<N: FromStr>(fields: &mut std::str::Split<'_, char>) -> N {
+        fn parse_next_number<N: FromStr>(fields: &mut std::str::Split<'_, char>) -> N {
             fields.next().and_then(|field| field.parse().ok()).expect("a number in the report")
         }
         let Some((_, report)) = output.split_once(REPORT_PREFIX) else {
             return Self { violated_rules: vec!["Panicked".to_owned()], output, ..Self::default() };
         };
         let mut fields = report.trim_start().lines().next().unwrap_or_default().split(' ');
-        let (elapsed, acked, history_hash) = (number(&mut fields), number(&mut fields), number(&mut fields));
+        let (elapsed, acked, history_hash) = (parse_next_number(&mut fields), parse_next_number(&mut fields), parse_next_number(&mut fields));
         let violated_rules = fields.next().unwrap_or_default().split(',').filter(|rule| !rule.is_empty());
         let violated_rules = violated_rules.map(str::to_owned).collect();
         Self { elapsed: Duration::from_millis(elapsed), acked, history_hash, violated_rules, output }
