@@ -15,9 +15,9 @@ use vesta_xmpp::DedupKey;
 /// The size of each sender's deduplication window, in stanzas, ending at its newest message.
 pub const WINDOW_SIZE: u64 = 256;
 /// How many senders are remembered per session (P7), at 48 bytes each. The most recently active ones are kept.
-const SENDERS_MAX: usize = 64;
+const TRACKED_SENDERS_MAX: usize = 64;
 /// How many of the latest origin ids are remembered, at 8 bytes each.
-const ORIGINS_MAX: usize = 128;
+const TRACKED_ORIGIN_IDS_MAX: usize = 128;
 
 /// The deduplication keys of the messages that a session has received and that are not stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl DedupKeys {
         let known = self.senders.iter().rposition(|it| it.sender == sender).map(|at| self.senders.remove(at));
         let mut window = known.unwrap_or(SenderWindow { sender, newest: sequence, ..SenderWindow::default() });
         window.record(sequence);
-        if self.senders.len() >= SENDERS_MAX {
+        if self.senders.len() >= TRACKED_SENDERS_MAX {
             self.senders.remove(0);
         }
         self.senders.push(window);
@@ -58,7 +58,7 @@ impl DedupKeys {
         if origin == 0 || self.origins.contains(&origin) {
             return;
         }
-        if self.origins.len() >= ORIGINS_MAX {
+        if self.origins.len() >= TRACKED_ORIGIN_IDS_MAX {
             self.origins.pop_front();
         }
         self.origins.push_back(origin);
@@ -159,14 +159,14 @@ mod tests {
 
     #[test]
     fn least_recently_active_sender_is_evicted() {
-        let keys: DedupKeys = (0..SENDERS_MAX as u64).chain([0, 1_000]).map(|sender| key_from(sender, 1)).collect();
+        let keys: DedupKeys = (0..TRACKED_SENDERS_MAX as u64).chain([0, 1_000]).map(|sender| key_from(sender, 1)).collect();
         assert!(keys.contains(key_from(0, 1)) && !keys.contains(key_from(1, 1)) && keys.contains(key_from(2, 1)));
     }
 
     #[test]
     fn recent_origin_ids_are_deduplicated_across_sessions() {
         let with_origin = |sender, origin| DedupKey { origin, ..key_from(sender, origin) };
-        let mut keys: DedupKeys = (1..=ORIGINS_MAX as u64 + 1).map(|origin| with_origin(7, origin)).collect();
+        let mut keys: DedupKeys = (1..=TRACKED_ORIGIN_IDS_MAX as u64 + 1).map(|origin| with_origin(7, origin)).collect();
         keys.forget(with_origin(7, 3));
         assert_eq!([1, 2, 3].map(|origin| keys.contains(with_origin(8, origin))), [false, true, false]);
     }

@@ -24,7 +24,7 @@ pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<
     }
     assert!(current.exists(), "{} is missing: {UPDATE_HINT}", current.display());
     for file in recorded_files(folder, name) {
-        let (bytes, meanings) = parse(&fs::read_to_string(&file).expect("the file is readable"));
+        let (bytes, meanings) = parse_records(&fs::read_to_string(&file).expect("the file is readable"));
         let current_meaning = read(&bytes);
         if should_update {
             write_records(&file, &bytes, &current_meaning);
@@ -54,7 +54,7 @@ fn recorded_files(folder: &str, name: &str) -> Vec<PathBuf> {
     files.filter(|file| file.exists()).collect()
 }
 
-fn parse(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
+fn parse_records(text: &str) -> (Vec<Vec<u8>>, Vec<String>) {
     let lines: Vec<&str> = text.lines().collect();
     let record = |lines: &[&str]| {
         let digit = |at| u8::from_str_radix(&lines[0][at..at + 2], 16).expect("hexadecimal digits");

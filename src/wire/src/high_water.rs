@@ -157,7 +157,7 @@ impl ReceivedMessages {
 }
 
 /// How many rooms are remembered per session (P7), at 16 bytes each. The most recently active ones are kept.
-const ROOMS_MAX: usize = 256;
+const TRACKED_ROOMS_MAX: usize = 256;
 
 /// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -201,7 +201,7 @@ impl HighWaterMarks {
             return;
         }
         let previous = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
-        if self.0.len() == ROOMS_MAX {
+        if self.0.len() == TRACKED_ROOMS_MAX {
             self.0.remove(0);
         }
         let stored_id = previous.map_or(0, |previous| previous.stored_id).max(entry.stored_id);
@@ -288,10 +288,10 @@ mod tests {
         }
         assert!(marks.covers(entry(1, 7)) && !marks.covers(entry(1, 8)));
         assert!(marks.covers(entry(2, 9)) && !marks.covers(entry(2, 10)));
-        for room in 10..10 + ROOMS_MAX as u64 {
+        for room in 10..10 + TRACKED_ROOMS_MAX as u64 {
             marks.record(entry(room, 1));
         }
-        assert_eq!(marks.0.len(), ROOMS_MAX);
+        assert_eq!(marks.0.len(), TRACKED_ROOMS_MAX);
         assert!(marks.covers(entry(2, 10)), "the room's mark was evicted");
     }
 }

@@ -105,7 +105,7 @@ impl From<Vec<UserRecord>> for proto::UsersReply {
 }
 
 /// Extracts the accounts from a reply.
-pub(crate) fn user_records(reply: proto::UsersReply) -> Result<Vec<UserRecord>, Malformed> {
+pub(crate) fn user_records_from_proto(reply: proto::UsersReply) -> Result<Vec<UserRecord>, Malformed> {
     let user = |user: users_reply::User| {
         Ok(UserRecord { account: bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
     };
@@ -126,7 +126,7 @@ impl From<Vec<SessionRecord>> for proto::SessionsReply {
 }
 
 /// Extracts the sessions from a reply.
-pub(crate) fn session_records(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, Malformed> {
+pub(crate) fn session_records_from_proto(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, Malformed> {
     let session = |session: sessions_reply::Session| {
         let priority = session.priority.map(i8::try_from).transpose().map_err(|_| Malformed("session.priority"))?;
         Ok(SessionRecord {

@@ -22,7 +22,7 @@ mod trace;
 use tonic::Status;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
-pub(crate) use administration::{session_records, user_records};
+pub(crate) use administration::{session_records_from_proto, user_records_from_proto};
 pub(crate) use raft::{snapshot_from_parts, split_snapshot};
 pub(crate) use stanza::WireEnvelope;
 

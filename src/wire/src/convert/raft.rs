@@ -10,7 +10,7 @@ use crate::raft::{
 };
 use crate::{NodeId, proto};
 
-fn receiver(group: u32, node: u64) -> Receiver {
+fn receiver_from_proto(group: u32, node: u64) -> Receiver {
     Receiver { group: GroupId(group), node: NodeId(node) }
 }
 
@@ -100,7 +100,7 @@ impl TryFrom<proto::AppendRequest> for AppendRequest {
 
     fn try_from(request: proto::AppendRequest) -> Result<Self, Malformed> {
         Ok(Self {
-            receiver: receiver(request.group, request.receiver),
+            receiver: receiver_from_proto(request.group, request.receiver),
             vote: required(request.vote, "append.vote")?,
             previous: request.previous.map(Into::into),
             entries: request.entries.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
@@ -198,7 +198,7 @@ impl TryFrom<proto::VoteRequest> for VoteRequest {
 
     fn try_from(request: proto::VoteRequest) -> Result<Self, Malformed> {
         Ok(Self {
-            receiver: receiver(request.group, request.receiver),
+            receiver: receiver_from_proto(request.group, request.receiver),
             vote: required(request.vote, "vote_request.vote")?,
             last: request.last.map(Into::into),
             pre_vote: request.pre_vote,
@@ -243,7 +243,7 @@ pub(crate) fn split_snapshot(snapshot: SnapshotRequest) -> (snapshot_part::Heade
 /// Reassembles a snapshot from its header and its state.
 pub(crate) fn snapshot_from_parts(header: snapshot_part::Header, state: Bytes) -> Result<SnapshotRequest, Malformed> {
     Ok(SnapshotRequest {
-        receiver: receiver(header.group, header.receiver),
+        receiver: receiver_from_proto(header.group, header.receiver),
         vote: required(header.vote, "snapshot.vote")?,
         last: header.last.map(Into::into),
         membership_id: header.membership_id.map(Into::into),
@@ -278,7 +278,7 @@ impl TryFrom<proto::TransferRequest> for TransferRequest {
 
     fn try_from(request: proto::TransferRequest) -> Result<Self, Malformed> {
         Ok(Self {
-            receiver: receiver(request.group, request.receiver),
+            receiver: receiver_from_proto(request.group, request.receiver),
             from: required(request.from, "transfer.from")?,
             to: NodeId(request.to),
             last: request.last.map(Into::into),

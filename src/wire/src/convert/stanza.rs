@@ -63,11 +63,11 @@ mod tag {
 #[derive(PartialEq, Hash)]
 struct EnvelopeFields<'a> {
     kind: i32,
-    texts: [(u32, Option<&'a [u8]>); 4],
+    text_fields: [(u32, Option<&'a [u8]>); 4],
     payload: Option<[(u32, &'a [u8]); 2]>,
     flags: u32,
     bytes: [(u32, &'a [u8]); 2],
-    numbers: [(u32, u64); 4],
+    number_fields: [(u32, u64); 4],
 }
 
 impl WireEnvelope {
@@ -107,7 +107,7 @@ impl<'a> EnvelopeFields<'a> {
     fn from_envelope(envelope: &'a Envelope) -> Self {
         EnvelopeFields {
             kind: stanza_type_to_proto(envelope.kind).into(),
-            texts: [
+            text_fields: [
                 (tag::FROM, envelope.from.as_ref().map(jid_bytes)),
                 (tag::TO, envelope.to.as_ref().map(jid_bytes)),
                 (tag::ID, envelope.id.as_deref().map(str::as_bytes)),
@@ -116,7 +116,7 @@ impl<'a> EnvelopeFields<'a> {
             payload: envelope.payload.as_ref().map(|it| payload_fields(&it.namespace, &it.name)),
             flags: envelope.flags.0,
             bytes: [(tag::ATTRIBUTES, &envelope.attributes), (tag::CONTENT, &envelope.content)],
-            numbers: number_fields(envelope.logged, envelope.postmark),
+            number_fields: number_fields(envelope.logged, envelope.postmark),
         }
     }
 }
@@ -126,7 +126,7 @@ impl EnvelopeFields<'_> {
         if self.kind != 0 {
             encoding::int32::encode(tag::KIND, &self.kind, out);
         }
-        for (tag, text) in self.texts {
+        for (tag, text) in self.text_fields {
             if let Some(text) = text {
                 write_field(tag, text, out);
             }
@@ -140,19 +140,19 @@ impl EnvelopeFields<'_> {
             encoding::uint32::encode(tag::FLAGS, &self.flags, out);
         }
         write_fields(self.bytes, out);
-        self.numbers().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
+        self.nonzero_number_fields().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
     }
 
-    fn numbers(&self) -> impl Iterator<Item = (u32, u64)> {
-        self.numbers.into_iter().filter(|(_, number)| *number != 0)
+    fn nonzero_number_fields(&self) -> impl Iterator<Item = (u32, u64)> {
+        self.number_fields.into_iter().filter(|(_, number)| *number != 0)
     }
 
     fn length(&self) -> usize {
         let kind = if self.kind == 0 { 0 } else { encoding::int32::encoded_len(tag::KIND, &self.kind) };
-        let texts = self.texts.iter().filter_map(|(tag, text)| text.map(|text| field_length(*tag, text.len())));
+        let texts = self.text_fields.iter().filter_map(|(tag, text)| text.map(|text| field_length(*tag, text.len())));
         let payload = self.payload.map_or(0, |payload| field_length(tag::PAYLOAD, fields_length(payload)));
         let flags = if self.flags == 0 { 0 } else { encoding::uint32::encoded_len(tag::FLAGS, &self.flags) };
-        let numbers = self.numbers().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
+        let numbers = self.nonzero_number_fields().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
         kind + texts.sum::<usize>() + payload + flags + fields_length(self.bytes) + numbers.sum::<usize>()
     }
 }

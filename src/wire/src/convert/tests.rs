@@ -155,7 +155,7 @@ fn answer() -> impl Strategy<Value = Answer> {
     ]
 }
 
-fn inbound() -> impl Strategy<Value = Inbound> {
+fn inbound_event() -> impl Strategy<Value = Inbound> {
     let reasons = vec![EndReason::Closed, EndReason::Lost, EndReason::Failed, EndReason::Draining];
     prop_oneof![
         (envelope(), trace()).prop_map(|(stanza, trace)| Inbound::Stanza(Arc::new(stanza), trace)),
@@ -171,7 +171,7 @@ fn digest() -> impl Strategy<Value = Digest> {
     any::<[u8; 32]>().prop_map(Digest)
 }
 
-fn to_router() -> impl Strategy<Value = ToRouter> {
+fn to_router_frame() -> impl Strategy<Value = ToRouter> {
     let request = || any::<u64>().prop_map(RequestId);
     prop_oneof![
         (text(), any::<u64>(), any::<u32>()).prop_map(|(name, incarnation, version)| ToRouter::Hello {
@@ -224,7 +224,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
                 }
             }
         ),
-        (session(), inbound()).prop_map(|((session, epoch, sequence), event)| ToRouter::Inbound {
+        (session(), inbound_event()).prop_map(|((session, epoch, sequence), event)| ToRouter::Inbound {
             session,
             epoch,
             sequence,
@@ -259,7 +259,7 @@ fn to_router() -> impl Strategy<Value = ToRouter> {
     ]
 }
 
-fn announced() -> impl Strategy<Value = Announced> {
+fn announce_outcome() -> impl Strategy<Value = Announced> {
     prop_oneof![
         any::<(u64, u64, bool)>().prop_map(|(term, accepted, needs_restore)| Announced::Continues {
             term: Term(term),
@@ -271,7 +271,7 @@ fn announced() -> impl Strategy<Value = Announced> {
     ]
 }
 
-fn bound() -> impl Strategy<Value = BoundSession> {
+fn bound_session() -> impl Strategy<Value = BoundSession> {
     (session(), full_jid(), any::<u64>()).prop_map(|((session, epoch, _), jid, term)| BoundSession {
         session,
         epoch,
@@ -280,8 +280,8 @@ fn bound() -> impl Strategy<Value = BoundSession> {
     })
 }
 
-fn resumed() -> impl Strategy<Value = ResumedSession> {
-    (bound(), any::<(u32, u64, u64, u64, u64, u64)>()).prop_map(
+fn resumed_session() -> impl Strategy<Value = ResumedSession> {
+    (bound_session(), any::<(u32, u64, u64, u64, u64, u64)>()).prop_map(
         |(bound, (seconds, accepted, received_before, delivered, sent_before, stored_id))| ResumedSession {
             bound,
             seconds,
@@ -305,7 +305,7 @@ fn refusal() -> impl Strategy<Value = Refusal> {
     ]
 }
 
-fn to_manager() -> impl Strategy<Value = ToManager> {
+fn to_manager_frame() -> impl Strategy<Value = ToManager> {
     let request = || any::<u64>().prop_map(RequestId);
     let target = any::<(u64, u32, u64)>().prop_map(|(session, epoch, sequence)| Target {
         session,
@@ -328,14 +328,14 @@ fn to_manager() -> impl Strategy<Value = ToManager> {
             answer,
             generation
         }),
-        (request(), prop_oneof![bound().prop_map(Ok), stanza_error().prop_map(Err)])
+        (request(), prop_oneof![bound_session().prop_map(Ok), stanza_error().prop_map(Err)])
             .prop_map(|(request, result)| ToManager::Bound { request, result }),
-        (request(), prop_oneof![resumed().prop_map(Ok), refusal().prop_map(Err)])
+        (request(), prop_oneof![resumed_session().prop_map(Ok), refusal().prop_map(Err)])
             .prop_map(|(request, result)| ToManager::Resumed { request, result }),
         (request(), envelope())
             .prop_map(|(request, stanza)| ToManager::Registered { request, stanza: Arc::new(stanza) }),
         (request(), leader()).prop_map(|(request, leader)| ToManager::NotLeader { request, leader }),
-        (session(), announced()).prop_map(|((session, epoch, _), outcome)| ToManager::Announced {
+        (session(), announce_outcome()).prop_map(|((session, epoch, _), outcome)| ToManager::Announced {
             session,
             epoch,
             outcome,
@@ -371,7 +371,7 @@ fn trace() -> impl Strategy<Value = Trace> {
     prop_oneof![Just(Trace::NONE), some]
 }
 
-fn to_owner() -> impl Strategy<Value = ToOwner> {
+fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
     let ingress = (session(), any::<u32>()).prop_map(|((session, epoch, sequence), part)| IngressId {
         session,
         epoch,
@@ -389,7 +389,7 @@ fn to_owner() -> impl Strategy<Value = ToOwner> {
     ]
 }
 
-fn from_owner() -> impl Strategy<Value = FromOwner> {
+fn from_owner_frame() -> impl Strategy<Value = FromOwner> {
     prop_oneof![
         (0..u64::MAX / 2, 0..65_536u64).prop_map(|(first, more)| FromOwner::Done { numbers: first..=first + more }),
         (any::<u64>(), leader()).prop_map(|(number, leader)| FromOwner::NotLeader { number, leader }),
@@ -397,7 +397,7 @@ fn from_owner() -> impl Strategy<Value = FromOwner> {
     ]
 }
 
-fn append() -> impl Strategy<Value = AppendRequest> {
+fn append_request() -> impl Strategy<Value = AppendRequest> {
     let id = || any::<(u64, u64)>().prop_map(|(term, index)| LogId { term, index });
     let vote =
         any::<(u64, u64, bool)>().prop_map(|(term, node, committed)| Vote { term, node: NodeId(node), committed });
@@ -417,27 +417,27 @@ fn append() -> impl Strategy<Value = AppendRequest> {
 
 proptest! {
     #[test]
-    fn frames_to_a_router_round_trip(frame in to_router()) {
+    fn frames_to_a_router_round_trip(frame in to_router_frame()) {
         assert_round_trips::<_, proto::ToRouter>(frame);
     }
 
     #[test]
-    fn frames_to_a_manager_round_trip(frame in to_manager()) {
+    fn frames_to_a_manager_round_trip(frame in to_manager_frame()) {
         assert_round_trips::<_, proto::ToManager>(frame);
     }
 
     #[test]
-    fn frames_to_a_shard_owner_round_trip(frame in to_owner()) {
+    fn frames_to_a_shard_owner_round_trip(frame in to_owner_frame()) {
         assert_round_trips::<_, proto::ToOwner>(frame);
     }
 
     #[test]
-    fn frames_from_a_shard_owner_round_trip(frame in from_owner()) {
+    fn frames_from_a_shard_owner_round_trip(frame in from_owner_frame()) {
         assert_round_trips::<_, proto::FromOwner>(frame);
     }
 
     #[test]
-    fn log_entries_round_trip(request in append()) {
+    fn log_entries_round_trip(request in append_request()) {
         assert_round_trips::<_, proto::AppendRequest>(request);
     }
 
@@ -455,7 +455,7 @@ proptest! {
     }
 
     #[test]
-    fn corrupted_frame_decodes_or_fails_without_panic(frame in to_router(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
+    fn corrupted_frame_decodes_or_fails_without_panic(frame in to_router_frame(), at in any::<prop::sample::Index>(), bit in 0..8u8) {
         let mut bytes = proto::ToRouter::from(frame).encode_to_vec();
         if !bytes.is_empty() {
             let at = at.index(bytes.len());

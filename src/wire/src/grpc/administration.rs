@@ -14,7 +14,7 @@ use crate::administration::{
     AccountCommand, Administration, AdministrationAddress, AdministrationError, ClusterCommand, ClusterStatus, Outcome,
     SessionRecord, UserRecord,
 };
-use crate::convert::{Malformed, bare_jid, session_records, user_records};
+use crate::convert::{Malformed, bare_jid, session_records_from_proto, user_records_from_proto};
 use crate::link::LinkError;
 use crate::proto;
 use crate::proto::administration_client::AdministrationClient as Client;
@@ -102,7 +102,7 @@ impl Administration for AdministrationClient {
         let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.users(request))
             .await
             .map_err(|status| status_to_error(&status))?;
-        Ok(user_records(reply)?)
+        Ok(user_records_from_proto(reply)?)
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
@@ -111,7 +111,7 @@ impl Administration for AdministrationClient {
         let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.sessions(request))
             .await
             .map_err(|status| status_to_error(&status))?;
-        Ok(session_records(reply)?)
+        Ok(session_records_from_proto(reply)?)
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {

@@ -43,19 +43,19 @@ pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRe
 
 /// Returns the channel to the task that owns the link to `to`, and starts that task if necessary.
 fn request_sender(dialer: &GrpcDialer, to: &RouterInfo) -> mpsc::Sender<QueuedAppend> {
-    let mut links = dialer.appends().0.lock();
+    let mut links = dialer.append_links().0.lock();
     if let Some(requests) = links.get(to).filter(|requests| !requests.is_closed()) {
         return requests.clone();
     }
     links.retain(|_, requests| !requests.is_closed());
     let (requests, queue) = mpsc::channel(FRAMES_MAX);
     links.insert(to.clone(), requests.clone());
-    dialer.spawn(run(dialer.clone(), to.clone(), queue));
+    dialer.spawn(run_append_link(dialer.clone(), to.clone(), queue));
     requests
 }
 
 /// Opens the link and carries requests until it breaks.
-async fn run(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Receiver<QueuedAppend>) {
+async fn run_append_link(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Receiver<QueuedAppend>) {
     let opened = dialer.open_link(&to, |channel, batches| async {
         RaftClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).append(batches).await
     });

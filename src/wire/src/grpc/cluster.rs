@@ -14,7 +14,7 @@ use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, MESSAGE_BYTES_MAX, SHARD_CHANG
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
 use crate::attach::Leader;
 use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange};
-use crate::convert::session_records;
+use crate::convert::session_records_from_proto;
 use crate::link::LinkError;
 use crate::proto;
 use crate::proto::cluster_client::ClusterClient;
@@ -161,7 +161,7 @@ impl ClusterDialer for GrpcDialer {
         let mut client = cluster_client(self, address)?;
         let request = proto::SessionsRequest { host: host.map(str::to_owned), limit };
         let reply = self.call(address, client.sessions(request)).await?;
-        session_records(reply).map_err(|malformed| malformed.into_link_error(address))
+        session_records_from_proto(reply).map_err(|malformed| malformed.into_link_error(address))
     }
 }
 

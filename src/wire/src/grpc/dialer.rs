@@ -24,21 +24,21 @@ use crate::link::{self, Link, LinkError};
 use crate::tls::Security;
 
 /// Maximum number of cached channels for calls. At the limit, all are dropped and recreated on demand.
-const CHANNELS_MAX: usize = 1024;
+const CACHED_CHANNELS_MAX: usize = 1024;
 
 /// Dials routers over gRPC. Each link has its own connection, so that Raft heartbeats never wait behind stanzas. All calls to one router
 /// share a further connection, which is opened on first use and reopened after a failure. Clones share their state.
 #[derive(Clone)]
 pub struct GrpcDialer {
-    shared: Arc<Shared>,
+    shared: Arc<DialerState>,
 }
 
-struct Shared {
+struct DialerState {
     security: Security,
     tasks: TaskTracker,
     stop: CancellationToken,
     channels: Mutex<HashMap<ChannelKey, Channel>>,
-    appends: AppendLinks,
+    append_links: AppendLinks,
 }
 
 /// An address and, if known, the name of the router expected there.
@@ -48,19 +48,19 @@ impl GrpcDialer {
     /// Creates a dialer that authenticates with `security`. The links' tasks run on `tasks`. `stop` ends them, even with frames in flight.
     pub fn new(security: Security, tasks: TaskTracker, stop: CancellationToken) -> Self {
         Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(DialerState {
                 security,
                 tasks,
                 stop,
                 channels: Mutex::default(),
-                appends: AppendLinks::default(),
+                append_links: AppendLinks::default(),
             }),
         }
     }
 
     /// The links that carry AppendEntries.
-    pub(super) fn appends(&self) -> &AppendLinks {
-        &self.shared.appends
+    pub(super) fn append_links(&self) -> &AppendLinks {
+        &self.shared.append_links
     }
 
     /// Spawns a task that ends when the node stops.
@@ -79,7 +79,7 @@ impl GrpcDialer {
             return Ok(channel.clone());
         }
         let channel = connect_lazy(address, name.cloned(), &self.shared.security)?;
-        if channels.len() >= CHANNELS_MAX {
+        if channels.len() >= CACHED_CHANNELS_MAX {
             channels.clear();
         }
         channels.insert(key, channel.clone());

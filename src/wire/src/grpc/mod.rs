@@ -54,7 +54,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
 /// frames of the default size.
 const HTTP2_FRAME_BYTES_MAX: u32 = 64 * 1024;
 /// The maximum number of concurrent calls and links per HTTP/2 connection. All Raft groups of a pair of routers share one connection.
-const STREAMS_MAX: u32 = 1024;
+const STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 /// The maximum size of one HTTP/2 request's headers.
 const HEADER_BYTES_MAX: u32 = 16 * 1024;
 /// How many HTTP/2 streams a peer may reset before they are served. This limits the Rapid Reset attack (CVE-2023-44487).

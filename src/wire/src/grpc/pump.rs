@@ -2,7 +2,7 @@
 //! local code that sends and receives its frames.
 //!
 //! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
-//! owner. Slots are reserved in steps of [`CREDIT_STEP`], and each step is granted to the peer once its slots are free. An owner that does
+//! owner. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its slots are free. An owner that does
 //! not read therefore stops the peer after [`FRAMES_MAX`] frames, and no buffer in between grows.
 //!
 //! ```text
@@ -35,7 +35,7 @@ use crate::convert::Malformed;
 use crate::link::{FRAMES_MAX, Link};
 
 /// How many credits are granted to the peer at once.
-const CREDIT_STEP: usize = FRAMES_MAX / 4;
+const CREDITS_PER_GRANT: usize = FRAMES_MAX / 4;
 /// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
 /// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
 const ACK_DELAY: Duration = Duration::from_millis(1);
@@ -92,7 +92,7 @@ where
                 credits += granted as usize;
                 slots.deliver(frames)?;
             }
-            permits = to_owner.reserve_many(CREDIT_STEP), if !is_owner_closed => match permits {
+            permits = to_owner.reserve_many(CREDITS_PER_GRANT), if !is_owner_closed => match permits {
                 Ok(permits) => slots.add(permits),
                 Err(_) => {
                     is_owner_closed = true;
@@ -128,9 +128,9 @@ where
             }
             () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_due = true,
             () = &mut close_timer, if is_owner_closed => break,
-            slot = outgoing.reserve(), if outbox.is_due || slots.ungranted > 0 => {
+            slot = outgoing.reserve(), if outbox.is_due || slots.ungranted_credits > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
-                slot.send(outbox.take(std::mem::take(&mut slots.ungranted)));
+                slot.send(outbox.take(std::mem::take(&mut slots.ungranted_credits)));
             }
         }
     }
@@ -191,19 +191,19 @@ impl<B: Batch> Outbox<B> {
 struct ReservedSlots<'a, R> {
     reserved: VecDeque<PermitIterator<'a, R>>,
     /// How many slots have not yet been granted to the peer as credits.
-    ungranted: u32,
+    ungranted_credits: u32,
 }
 
 impl<R> Default for ReservedSlots<'_, R> {
     fn default() -> Self {
-        Self { reserved: VecDeque::new(), ungranted: 0 }
+        Self { reserved: VecDeque::new(), ungranted_credits: 0 }
     }
 }
 
 impl<'a, R> ReservedSlots<'a, R> {
     fn add(&mut self, permits: PermitIterator<'a, R>) {
         self.reserved.push_back(permits);
-        self.ungranted += CREDIT_STEP as u32;
+        self.ungranted_credits += CREDITS_PER_GRANT as u32;
     }
 
     /// Passes frames to the owner, using one reserved slot for each.
@@ -268,10 +268,10 @@ mod tests {
         let mut test_link = start_link();
         expect_credits(&mut test_link.sent, FRAMES_MAX).await;
         test_link.incoming.send(Ok(pongs(FRAMES_MAX))).await.expect("the pump runs");
-        for _ in 0..CREDIT_STEP {
+        for _ in 0..CREDITS_PER_GRANT {
             test_link.owner.receiver.recv().await.expect("a frame");
         }
-        expect_credits(&mut test_link.sent, CREDIT_STEP).await;
+        expect_credits(&mut test_link.sent, CREDITS_PER_GRANT).await;
     }
 
     #[tokio::test]

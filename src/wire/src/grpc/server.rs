@@ -25,7 +25,7 @@ use super::pump::pump;
 use super::raft::RaftService;
 use super::{
     CALL_TIMEOUT, CONNECTION_WINDOW_BYTES, CONNECTIONS_MAX, HEADER_BYTES_MAX, HTTP2_FRAME_BYTES_MAX, MESSAGE_BYTES_MAX,
-    PENDING_RESETS_MAX, PING_INTERVAL, PING_TIMEOUT, STREAM_WINDOW_BYTES, STREAMS_MAX,
+    PENDING_RESETS_MAX, PING_INTERVAL, PING_TIMEOUT, STREAM_WINDOW_BYTES, STREAMS_PER_CONNECTION_MAX,
 };
 use crate::administration::Administration;
 use crate::cluster::ClusterAcceptor;
@@ -128,7 +128,7 @@ fn http2_server() -> Server {
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_frame_size(HTTP2_FRAME_BYTES_MAX)
-        .max_concurrent_streams(STREAMS_MAX)
+        .max_concurrent_streams(STREAMS_PER_CONNECTION_MAX)
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .http2_max_pending_accept_reset_streams(Some(PENDING_RESETS_MAX))
         .http2_keepalive_interval(Some(PING_INTERVAL))
@@ -137,32 +137,32 @@ fn http2_server() -> Server {
 
 /// Builds the routes, with each service behind its role check.
 fn routes(services: Services, links: &LinkTasks) -> Routes {
-    const MANAGERS: &[Role] = &[Role::ConnectionManager];
-    const ROUTERS: &[Role] = &[Role::SessionRouter];
-    const ADMINISTRATORS: &[Role] = &[Role::Administrator, Role::SessionRouter];
+    const MANAGER_ROLES: &[Role] = &[Role::ConnectionManager];
+    const ROUTER_ROLES: &[Role] = &[Role::SessionRouter];
+    const ADMINISTRATION_ROLES: &[Role] = &[Role::Administrator, Role::SessionRouter];
     let mut routes = RoutesBuilder::default();
     if let Some(acceptor) = services.attach {
         let server = AttachServer::new(AttachService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, require_role(MANAGERS)));
+        routes.add_service(InterceptedService::new(server, require_role(MANAGER_ROLES)));
     }
     if let Some(acceptor) = services.forward {
         let server = ForwardServer::new(ForwardService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTER_ROLES)));
     }
     if let Some(acceptor) = services.raft {
         let server = RaftServer::new(RaftService { acceptor, tasks: links.clone() });
         let server = server.max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTER_ROLES)));
     }
     if let Some(acceptor) = services.cluster {
         let server = ClusterServer::new(ClusterService { acceptor }).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        routes.add_service(InterceptedService::new(server, require_role(ROUTERS)));
+        routes.add_service(InterceptedService::new(server, require_role(ROUTER_ROLES)));
     }
     if let Some(administration) = services.administration {
         let server = AdministrationServer::new(AdministrationService { administration });
-        routes.add_service(InterceptedService::new(server, require_role(ADMINISTRATORS)));
+        routes.add_service(InterceptedService::new(server, require_role(ADMINISTRATION_ROLES)));
     }
     routes.routes()
 }

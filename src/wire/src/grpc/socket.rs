@@ -17,7 +17,7 @@ use super::server::{ListenerState, ServeError, Services};
 use crate::administration::Administration;
 
 /// Maximum number of connections waiting to be accepted.
-const BACKLOG: i32 = 16;
+const LISTEN_BACKLOG: i32 = 16;
 
 /// Listens on a Unix socket that only the process's own user may open. A stale socket file is replaced.
 ///
@@ -37,7 +37,7 @@ pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
     socket.bind(&SockAddr::unix(path)?)?;
     // No client can connect before `listen`, so the socket is never open to other users.
     fs::set_permissions(path, Permissions::from_mode(0o600))?;
-    socket.listen(BACKLOG)?;
+    socket.listen(LISTEN_BACKLOG)?;
     socket.set_nonblocking(true)?;
     UnixListener::from_std(std::os::unix::net::UnixListener::from(socket))
 }

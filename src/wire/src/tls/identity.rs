@@ -16,7 +16,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::SERVER_NAME;
 
-const SCHEME: &str = "vesta://";
+const IDENTITY_URI_PREFIX: &str = "vesta://";
 /// Maximum length of a node name, the same as for a DNS label.
 const NAME_BYTES_MAX: usize = 63;
 
@@ -92,7 +92,7 @@ impl NodeIdentity {
         let names = certificate.subject_alternative_name().map_err(|_| IdentityError::Unreadable)?;
         let names = || names.iter().flat_map(|names| &names.value.general_names);
         let mut uris = names().filter_map(|name| match name {
-            GeneralName::URI(uri) if uri.starts_with(SCHEME) => Some(*uri),
+            GeneralName::URI(uri) if uri.starts_with(IDENTITY_URI_PREFIX) => Some(*uri),
             _ => None,
         });
         let mut roles = Role::ALL.into_iter().filter(|role| {
@@ -116,7 +116,7 @@ impl NodeIdentity {
 impl fmt::Display for NodeIdentity {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.name {
-            Some(name) => write!(formatter, "{SCHEME}{}/{name}", self.role),
+            Some(name) => write!(formatter, "{IDENTITY_URI_PREFIX}{}/{name}", self.role),
             None => formatter.write_str(&self.role.dns_name()),
         }
     }
@@ -126,7 +126,7 @@ impl FromStr for NodeIdentity {
     type Err = IdentityError;
 
     fn from_str(text: &str) -> Result<Self, IdentityError> {
-        let parts = text.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/'));
+        let parts = text.strip_prefix(IDENTITY_URI_PREFIX).and_then(|rest| rest.split_once('/'));
         let identity = parts.and_then(|(role, name)| {
             let role = Role::ALL.into_iter().find(|known| known.name() == role)?;
             is_valid_name(name).then(|| NodeIdentity { role, name: Some(name.to_owned()) })

@@ -150,7 +150,7 @@ impl ClusterAcceptor for EchoService {
     }
 
     async fn sessions(&self, _: Option<&str>, _: u32) -> Vec<SessionRecord> {
-        vec![session()]
+        vec![session_record()]
     }
 }
 
@@ -182,7 +182,7 @@ impl Administration for EchoService {
 
     async fn sessions(&self, host: Option<&str>, _: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
         assert_eq!(host, None);
-        Ok(vec![session()])
+        Ok(vec![session_record()])
     }
 
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
@@ -207,7 +207,7 @@ fn account() -> BareJid {
     BareJid::parse("juliet@example.com").expect("a JID")
 }
 
-fn session() -> SessionRecord {
+fn session_record() -> SessionRecord {
     SessionRecord {
         jid: FullJid::parse("juliet@example.com/balcony").expect("a JID"),
         manager: "cm-1".to_owned(),
@@ -263,7 +263,7 @@ fn snapshot(receiver: Receiver, bytes: usize) -> SnapshotRequest {
     }
 }
 
-async fn router() -> TestRouter {
+async fn start_echo_router() -> TestRouter {
     let services =
         Services { raft: Some(Arc::new(EchoService)), cluster: Some(Arc::new(EchoService)), ..Services::default() };
     TestRouter::start("sr-1", Security::PlainText, services).await
@@ -275,7 +275,7 @@ fn append(group: u32, entries: Vec<Entry>) -> AppendRequest {
 
 #[tokio::test]
 async fn raft_calls_round_trip() {
-    let (router, dialer) = (router().await, dialer(Security::PlainText));
+    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let entry = Entry { id: log_id(2), payload: Payload::Command(Bytes::from_static(b"command")) };
     let reply = dialer.append(&router.info, append(1, vec![entry])).await.expect("a reply");
     assert_eq!(reply, AppendReply::PartialSuccess(Some(log_id(2))));
@@ -296,7 +296,7 @@ async fn raft_calls_round_trip() {
 
 #[tokio::test]
 async fn snapshots_of_any_length_are_transferred_intact() {
-    let (router, dialer) = (router().await, dialer(Security::PlainText));
+    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     for bytes in [0, 1, 1024 * 1024, 3 * 1024 * 1024 + 17] {
         let reply = dialer.snapshot(&router.info, snapshot(receiver(1), bytes)).await.expect("a reply");
         assert_eq!(reply, vote());
@@ -305,7 +305,7 @@ async fn snapshots_of_any_length_are_transferred_intact() {
 
 #[tokio::test]
 async fn raft_refusals_are_distinguished_from_broken_links() {
-    let (router, dialer) = (router().await, dialer(Security::PlainText));
+    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let stopped = RaftRefusal::Stopped("the disk is full".to_owned());
     for (group, refusal) in [(2, stopped), (3, RaftRefusal::NoReplica(GroupId(3)))] {
         match dialer.append(&router.info, append(group, vec![])).await {
@@ -329,7 +329,7 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
 /// The groups share one link, and each append gets its own reply.
 #[tokio::test]
 async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
-    let (router, dialer) = (router().await, dialer(Security::PlainText));
+    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
     let heartbeats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), misaddressed];
     let mut outcomes = join_all(heartbeats.map(|heartbeat| dialer.append(&router.info, heartbeat))).await.into_iter();
@@ -367,7 +367,7 @@ async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() 
 
 #[tokio::test]
 async fn cluster_calls_round_trip() {
-    let (router, dialer) = (router().await, dialer(Security::PlainText));
+    let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let address = &router.info.address;
     assert_eq!(dialer.identify(address).await.expect("a reply"), EchoService.identify().await);
     for disk_id in 0..=4 {
@@ -395,7 +395,7 @@ async fn cluster_calls_round_trip() {
     let command = AccountCommand { account: account(), action: AccountAction::Remove };
     let reply = ClusterDialer::administer(&dialer, address, command).await.expect("a reply");
     assert_eq!(reply, Err(AdministrationError::NotFound(account().to_string())));
-    assert_eq!(dialer.sessions(address, Some("example.com"), 5).await.expect("a reply"), vec![session()]);
+    assert_eq!(dialer.sessions(address, Some("example.com"), 5).await.expect("a reply"), vec![session_record()]);
 }
 
 #[tokio::test]
@@ -429,7 +429,7 @@ async fn admin_api_is_served_over_the_unix_socket() {
     let after = BareJid::parse("a@example.com").expect("a JID");
     let users = client.users("example.com", Some(&after), 10).await.expect("users");
     assert_eq!(users, vec![UserRecord { account: account(), created_at_ms: 12 }]);
-    assert_eq!(client.sessions(None, 10).await.expect("sessions"), vec![session()]);
+    assert_eq!(client.sessions(None, 10).await.expect("sessions"), vec![session_record()]);
     assert_eq!(client.cluster_status().await.expect("a status"), status());
     let decommission = ClusterCommand::Decommission { router: "sr-4".to_owned() };
     assert_eq!(client.run_cluster_command(decommission).await, Err(AdministrationError::NotFound("sr-4".to_owned())));

@@ -18,7 +18,7 @@ use crate::link::{AttachDialer, FRAMES_MAX, ForwardDialer, ManagerLink, RouterLi
 use crate::tls::{Role, Security};
 use crate::{Epoch, NodeId, Sequence, SessionId, ShardId};
 
-fn inbound(sequence: u64, bytes: usize) -> ToRouter {
+fn inbound_frame(sequence: u64, bytes: usize) -> ToRouter {
     let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
     stanza.content = vec![b'x'; bytes].into();
     ToRouter::Inbound {
@@ -29,7 +29,7 @@ fn inbound(sequence: u64, bytes: usize) -> ToRouter {
     }
 }
 
-fn sequence(frame: &ToRouter) -> u64 {
+fn sequence_of(frame: &ToRouter) -> u64 {
     match frame {
         ToRouter::Inbound { sequence, .. } => sequence.0,
         other => panic!("expected an inbound frame, got {other:?}"),
@@ -53,8 +53,8 @@ async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
     let (mut accepted, peer) = router.manager_links.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("cm-7"));
     for number in 1..=1000 {
-        manager.sender.send(inbound(number, 100)).await.expect("the link is up");
-        assert_eq!(sequence(&accepted.receiver.recv().await.expect("a frame")), number);
+        manager.sender.send(inbound_frame(number, 100)).await.expect("the link is up");
+        assert_eq!(sequence_of(&accepted.receiver.recv().await.expect("a frame")), number);
     }
     accepted.sender.send(ToManager::Pong).await.expect("the link is up");
     assert!(matches!(manager.receiver.recv().await, Some(ToManager::Pong)));
@@ -81,12 +81,12 @@ async fn large_frames_arrive_in_order() {
     let tasks = TaskTracker::new();
     tasks.spawn(async move {
         for number in 1..=100 {
-            manager.sender.send(inbound(number, 256 * 1024)).await.expect("the link is up");
+            manager.sender.send(inbound_frame(number, 256 * 1024)).await.expect("the link is up");
         }
         manager
     });
     for number in 1..=100 {
-        assert_eq!(sequence(&accepted.receiver.recv().await.expect("a frame")), number);
+        assert_eq!(sequence_of(&accepted.receiver.recv().await.expect("a frame")), number);
     }
 }
 
@@ -100,7 +100,7 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     let (tasks, counter) = (TaskTracker::new(), sent.clone());
     let sending = tasks.spawn(async move {
         for number in 0..total {
-            manager.sender.send(inbound(number as u64, 10)).await.expect("the link is up");
+            manager.sender.send(inbound_frame(number as u64, 10)).await.expect("the link is up");
             counter.fetch_add(1, Ordering::SeqCst);
         }
         manager
@@ -110,7 +110,7 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     }
     for number in 0..total {
         assert!(sent.load(Ordering::SeqCst) - number <= bound);
-        assert_eq!(sequence(&accepted.receiver.recv().await.expect("a frame")), number as u64);
+        assert_eq!(sequence_of(&accepted.receiver.recv().await.expect("a frame")), number as u64);
     }
     sending.await.expect("all were sent");
 }
@@ -119,11 +119,11 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
 async fn frames_sent_before_closing_arrive_before_end_of_stream() {
     let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
     for number in 0..2000 {
-        manager.sender.send(inbound(number, 10)).await.expect("the link is up");
+        manager.sender.send(inbound_frame(number, 10)).await.expect("the link is up");
     }
     drop(manager);
     for number in 0..2000 {
-        assert_eq!(sequence(&accepted.receiver.recv().await.expect("a frame")), number);
+        assert_eq!(sequence_of(&accepted.receiver.recv().await.expect("a frame")), number);
     }
     assert!(accepted.receiver.recv().await.is_none());
     accepted.sender.closed().await;
