@@ -34,13 +34,13 @@ pub async fn serve(
     let routes = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/livez", get(|| async { "ok\n" }))
-        .route("/readyz", get(ready))
-        .route("/metrics", get(metrics))
+        .route("/readyz", get(serve_readiness))
+        .route("/metrics", get(serve_metrics))
         .with_state(MonitoringState { health, registry });
     axum::serve(listener, routes).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
-async fn ready(
+async fn serve_readiness(
     State(shared): State<MonitoringState>,
     Query(query): Query<Vec<(String, String)>>,
 ) -> (StatusCode, String) {
@@ -51,7 +51,7 @@ async fn ready(
 }
 
 /// Serves OpenMetrics, which has exemplars, to scrapers that ask for it, and Prometheus' text format to all others.
-async fn metrics(State(shared): State<MonitoringState>, headers: HeaderMap) -> Response {
+async fn serve_metrics(State(shared): State<MonitoringState>, headers: HeaderMap) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut text = String::new();
     match encode(&mut text, &shared.registry) {

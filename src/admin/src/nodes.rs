@@ -98,7 +98,7 @@ impl State {
         self.reports.retain(|_, (at, ..)| *at + REPORT_LIFETIME_MS > now());
     }
 
-    fn total(&self) -> Load {
+    fn total_load(&self) -> Load {
         self.reports.values().map(|(_, report, _)| &report.load).fold(Load::default(), |total, load| Load {
             sessions: total.sessions + load.sessions,
             messages_per_second: total.messages_per_second + load.messages_per_second,
@@ -116,7 +116,7 @@ impl Nodes {
         let order = state.reports.insert(manager.to_owned(), (now, report, None)).and_then(|(.., order)| order);
         if state.samples.back().is_none_or(|(at, _)| at + REPORT_INTERVAL.as_millis() as u64 * 9 / 10 <= now) {
             state.remove_expired();
-            let total = state.total();
+            let total = state.total_load();
             if state.samples.len() == SAMPLES_MAX {
                 state.samples.pop_front();
             }
@@ -150,10 +150,10 @@ impl Nodes {
         bans.any(|(banned, until)| banned == network && *until > now)
     }
 
-    pub(crate) fn total(&self) -> Load {
+    pub(crate) fn total_load(&self) -> Load {
         let mut state = self.0.lock();
         state.remove_expired();
-        state.total()
+        state.total_load()
     }
 
     pub(crate) fn samples(&self) -> Vec<(u64, Load)> {

@@ -50,7 +50,7 @@ impl Admin {
             Request::CountSessions(filter) => json!(sessions::local_session_count(self, &filter)),
             Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
             Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
-            Request::Stanzas(account) => json!(archive::local_stanzas(self, &account)),
+            Request::Stanzas(account) => json!(archive::local_traced_stanzas(self, &account)),
             Request::Warnings => {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
                 json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())

@@ -172,7 +172,7 @@ impl Admin {
         self.settings.get().is_some()
     }
 
-    pub(crate) async fn entries(&self) -> Result<Vec<Entry>> {
+    pub(crate) async fn load_setting_entries(&self) -> Result<Vec<Entry>> {
         Ok(Entry::read_all(&self.store).await?)
     }
 
@@ -181,7 +181,7 @@ impl Admin {
     /// # Errors
     /// The database is unavailable.
     pub async fn refresh_settings(&self) -> Result<()> {
-        let entries = self.entries().await?;
+        let entries = self.load_setting_entries().await?;
         let mut current = self.settings.0.write();
         if let Err(error) = self.configuration.apply(&entries) {
             tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
@@ -197,7 +197,7 @@ impl Admin {
 
     /// Like [`Admin::put_entry`], for several keys. The keys are written in order, so a key must come before those that depend on it.
     pub(crate) async fn put_entries(&self, scope: &str, changes: &[(&str, Option<&str>)]) -> Result<()> {
-        let before = self.entries().await?;
+        let before = self.load_setting_entries().await?;
         let mut entries = before.clone();
         let was_valid = self.configuration.describe(&entries, None).is_ok();
         entries.retain(|entry| entry.scope != scope || changes.iter().all(|(key, _)| *key != entry.key));

@@ -13,9 +13,9 @@ use crate::error::Result;
 use crate::types::{DAY_MS, now};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
-const ROLL_UP_SECONDS: u64 = 300;
+const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 /// The pause between the statements that measure storage.
-const MEASURING_PAUSE: Duration = Duration::from_millis(20);
+const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     let log_failure = |outcome: Result<()>| {
@@ -40,7 +40,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     };
     let roll_up_loop = async {
         loop {
-            if let Err(error) = crate::audit::retention::apply(&admin).await {
+            if let Err(error) = crate::audit::retention::delete_expired_entries(&admin).await {
                 tracing::warn!(%error, "cannot delete expired audit entries; retrying in a minute");
             }
             tokio::time::sleep(Duration::from_secs(60)).await;
@@ -51,7 +51,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 }
 
 async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
-    if admin.increment_counter("roll-up", ROLL_UP_SECONDS).await? > 1 {
+    if admin.increment_counter("roll-up", ROLL_UP_INTERVAL_SECONDS).await? > 1 {
         return Ok(());
     }
     for host in admin.hosts() {
@@ -133,7 +133,7 @@ pub(crate) async fn measure_storage(admin: &Admin, host: &str) -> Result<()> {
         let mut after = String::new();
         while let Some((last, sum)) = admin.store.stored_bytes_after(domain, &after).await? {
             (after, bytes) = (last, bytes + sum);
-            tokio::time::sleep(MEASURING_PAUSE).await;
+            tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
         }
     }
     Ok(admin.store.set_storage_figure(host, now() / DAY_MS, bytes).await?)

@@ -63,17 +63,17 @@ macro_rules! text_type {
     };
 }
 
-fn with_localpart(text: &str) -> Option<BareJid> {
+fn parse_jid_with_localpart(text: &str) -> Option<BareJid> {
     BareJid::parse(text.trim()).ok().filter(|jid| jid.local().is_some())
 }
 
 text_type!(
     /// A user's address.
-    Account(BareJid), "account", "an account such as user@example.com", with_localpart, BareJid::to_string
+    Account(BareJid), "account", "an account such as user@example.com", parse_jid_with_localpart, BareJid::to_string
 );
 text_type!(
     /// A room's address.
-    Room(BareJid), "room", "a room such as garden@rooms.example.com", with_localpart, BareJid::to_string
+    Room(BareJid), "room", "a room such as garden@rooms.example.com", parse_jid_with_localpart, BareJid::to_string
 );
 text_type!(
     /// Any address.

@@ -95,7 +95,7 @@ impl Admin {
     }
 
     /// The sender of a stanza as a caller, if it has a role. `administration.admins` may name users of other servers.
-    pub(crate) async fn caller(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
+    pub(crate) async fn caller_for_account(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
         let generation = self.check_access(account, None).await?;
         let is_allowed = generation.is_some() || self.check_host(account.domain()).is_err();

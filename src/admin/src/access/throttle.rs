@@ -10,7 +10,7 @@ use super::tokens::digest;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
-const WINDOW_SECONDS: u64 = 300;
+const THROTTLE_WINDOW_SECONDS: u64 = 300;
 const FAILURES_PER_ACCOUNT: u64 = 10;
 const FAILURES_PER_ADDRESS: u64 = 100;
 /// The limit on single sign-on requests per address and window. Each request makes this router call the identity provider.
@@ -32,7 +32,7 @@ impl Admin {
             account.map(|account| (format!("login {network} {}", digest(account.as_str())), FAILURES_PER_ACCOUNT));
         let mut counters = Vec::new();
         for (counter, limit) in address_counter.into_iter().chain(account_counter) {
-            if self.increment_counter(&counter, WINDOW_SECONDS).await? > limit {
+            if self.increment_counter(&counter, THROTTLE_WINDOW_SECONDS).await? > limit {
                 return Err(ErrorKind::Throttled.with_detail("too many failed logins; try again in five minutes"));
             }
             counters.push(counter);
@@ -45,7 +45,7 @@ impl Admin {
         if self.limits.is_exempt(client) {
             return Ok(());
         }
-        match self.increment_counter(&format!("sso {}", network_of(client)), WINDOW_SECONDS).await?
+        match self.increment_counter(&format!("sso {}", network_of(client)), THROTTLE_WINDOW_SECONDS).await?
             > SSO_REQUESTS_PER_ADDRESS
         {
             true => Err(ErrorKind::Throttled.with_detail("too many logins; try again in five minutes")),

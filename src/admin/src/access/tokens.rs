@@ -18,9 +18,9 @@ const EXTERNAL_ROLE_PREFIX: &str = "sso ";
 const SESSION_LIFETIME_MS: u64 = DAY_MS / 2;
 const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
 /// `used_at` is updated at most this often.
-const TOUCH_INTERVAL_MS: u64 = 60 * 1000;
+const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 /// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
-const DEPTH_MAX: usize = 8;
+const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
 
 /// The token that a caller presented. It becomes the parent of any token that the caller creates.
 #[derive(Clone, Debug)]
@@ -42,7 +42,7 @@ pub(crate) fn random_secret() -> Result<String> {
     Ok(format!("vesta_{}", digest(random)))
 }
 
-fn expired() -> crate::Error {
+fn expired_error() -> crate::Error {
     ErrorKind::Unauthenticated.with_detail("the token or session is missing, invalid or expired")
 }
 
@@ -57,9 +57,9 @@ impl Admin {
         lifetime_ms: u64,
     ) -> Result<String> {
         let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
-        if parent.is_some_and(|parent| parent.depth >= DEPTH_MAX) {
+        if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
             return Err(invalid(format!(
-                "at most {DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
+                "at most {TOKEN_CHAIN_DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
             )));
         }
         let token = StoredToken {
@@ -80,24 +80,24 @@ impl Admin {
     /// Looks up the token for `secret`, and returns it with its chain depth. Fails if it has expired or an ancestor was revoked.
     async fn find_valid_token(&self, kind: &str, secret: &str) -> Result<(StoredToken, usize)> {
         let token = self.store.token(&digest(secret)).await?;
-        let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired)?;
+        let token = token.filter(|token| token.kind == kind && token.expires_at > now()).ok_or_else(expired_error)?;
         let mut next = token.parent.clone();
-        for depth in 1..=DEPTH_MAX {
+        for depth in 1..=TOKEN_CHAIN_DEPTH_MAX {
             let Some(hash) = next else { return Ok((token, depth)) };
-            next = self.store.token(&hash).await?.ok_or_else(expired)?.parent;
+            next = self.store.token(&hash).await?.ok_or_else(expired_error)?.parent;
         }
-        Err(expired())
+        Err(expired_error())
     }
 
     async fn update_last_used(&self, token: &StoredToken) -> Result<()> {
-        if token.used_at + TOUCH_INTERVAL_MS < now() {
+        if token.used_at + LAST_USED_UPDATE_INTERVAL_MS < now() {
             self.store.touch_token(&token.hash, now()).await?;
         }
         Ok(())
     }
 
     /// Deletes a secret. Returns whether it existed.
-    pub(crate) async fn revoke(&self, secret: &str) -> Result<bool> {
+    pub(crate) async fn revoke_token(&self, secret: &str) -> Result<bool> {
         Ok(self.store.delete_token(&digest(secret)).await?)
     }
 
@@ -106,8 +106,8 @@ impl Admin {
         let (token, depth) = self.find_valid_token("api", secret).await?;
         let (grant, mut generation) = (Grant::from_stored(&token.role)?, None);
         if let Some(account) = &token.account {
-            self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired)?;
-            generation = Some(self.check_access(account, token.generation).await?.ok_or_else(expired)?);
+            self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
+            generation = Some(self.check_access(account, token.generation).await?.ok_or_else(expired_error)?);
         }
         self.update_last_used(&token).await?;
         let StoredToken { hash, name, account, expires_at, .. } = token;
@@ -118,7 +118,7 @@ impl Admin {
 
     /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
     pub(crate) async fn begin_session(&self, caller: &Caller, is_role_external: bool) -> Result<String> {
-        let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired)?).await?;
+        let fingerprint = self.password_fingerprint(caller.account.as_ref().ok_or_else(expired_error)?).await?;
         let name = [if is_role_external { EXTERNAL_ROLE_PREFIX } else { "" }, &fingerprint].concat();
         self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
     }
@@ -127,11 +127,11 @@ impl Admin {
     pub(crate) async fn session_caller(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
         let account =
-            session.account.as_ref().filter(|_| session.used_at + SESSION_IDLE_MS >= now()).ok_or_else(expired)?;
-        let generation = self.check_access(account, session.generation).await?.ok_or_else(expired)?;
+            session.account.as_ref().filter(|_| session.used_at + SESSION_IDLE_MS >= now()).ok_or_else(expired_error)?;
+        let generation = self.check_access(account, session.generation).await?.ok_or_else(expired_error)?;
         // A router of release 0.1.1 changes a password without raising the generation.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
-            return Err(expired());
+            return Err(expired_error());
         }
         if is_user_action {
             self.update_last_used(&session).await?;
@@ -141,7 +141,7 @@ impl Admin {
             true => None,
             false => self.grant_of(account).await?,
         };
-        Ok(Caller::for_account(account, grant.ok_or_else(expired)?, Some(generation), "console"))
+        Ok(Caller::for_account(account, grant.ok_or_else(expired_error)?, Some(generation), "console"))
     }
 
     async fn has_administrator(&self) -> Result<bool> {
@@ -166,8 +166,8 @@ impl Admin {
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 
-    pub(crate) async fn check_setup(&self, secret: &str) -> Result<()> {
+    pub(crate) async fn check_setup_token(&self, secret: &str) -> Result<()> {
         self.find_valid_token("setup", secret).await?;
-        if self.has_administrator().await? { Err(expired()) } else { Ok(()) }
+        if self.has_administrator().await? { Err(expired_error()) } else { Ok(()) }
     }
 }

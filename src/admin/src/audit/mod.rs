@@ -26,7 +26,7 @@ pub(crate) struct PendingEntry {
 }
 
 /// The input as JSON, without passwords. JSON escapes line breaks, so no input can forge an entry (threat T46).
-pub(crate) fn redacted(command: &Command, input: &Input) -> String {
+pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
         || input.get("key").is_some_and(|key| crate::settings::SECRETS.contains(&text_of(key).as_str()));

@@ -15,9 +15,9 @@ use crate::registry::Input;
 use crate::types::now;
 
 /// The placeholder for erased personal data other than the address.
-const ERASED: &str = "(erased)";
+const ERASED_PLACEHOLDER: &str = "(erased)";
 /// How often a batch is attempted when another command changes one of its entries concurrently.
-const ATTEMPTS_MAX: usize = 10;
+const REWRITE_ATTEMPTS_MAX: usize = 10;
 
 /// The input fields that hold personal data, as (command, field that names the account, fields with that account's data).
 const PERSONAL_FIELDS: [(&str, &str, &[&str]); 7] = [
@@ -51,7 +51,7 @@ impl<'a> ErasureScope<'a> {
 }
 
 /// Pseudonymizes an account in the entries within `scope`. Returns how many entries outside the scope still name it.
-pub(crate) async fn apply(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
+pub(crate) async fn pseudonymize_account(admin: &Admin, account: &BareJid, scope: ErasureScope<'_>) -> Result<u64> {
     let mut random = [0; 8];
     aws_lc_rs::rand::fill(&mut random).map_err(|_| ErrorKind::Unavailable.with_detail("no randomness is available"))?;
     let new_pseudonym = format!("{PSEUDONYM_PREFIX}{:016x}@{}", u64::from_be_bytes(random), account.domain());
@@ -76,7 +76,7 @@ async fn pseudonymize_batch(
     scope: ErasureScope<'_>,
     after: u64,
 ) -> Result<(u64, Option<u64>)> {
-    for _ in 0..ATTEMPTS_MAX {
+    for _ in 0..REWRITE_ATTEMPTS_MAX {
         let (entries, next) = admin.store.audit_entries_about(erasure.account, after).await?;
         let (mut skipped, mut is_complete) = (0, true);
         for (id, old) in entries {
@@ -150,11 +150,11 @@ impl Erasure<'_> {
         let Subject { field, item, bytes, .. } = subjects[index].clone();
         let text = match &field {
             Some(field) => strings_mut(input.get_mut(field)?).into_iter().nth(item)?,
-            None => Some(actor).filter(|actor| *actor != ERASED)?,
+            None => Some(actor).filter(|actor| *actor != ERASED_PLACEHOLDER)?,
         };
         let original_text = text.get(bytes.clone())?.to_owned();
         let new =
-            if original_text.contains('/') { format!("{}/{ERASED}", self.pseudonym) } else { self.pseudonym.into() };
+            if original_text.contains('/') { format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym) } else { self.pseudonym.into() };
         text.replace_range(bytes.clone(), &new);
         let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
         for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {
@@ -168,11 +168,11 @@ impl Erasure<'_> {
         let has_user_name = |name: &str| self.account.local().is_some_and(|user| name.to_lowercase().contains(user));
         let token = entry.actor.get(..actor.bytes.start).and_then(|it| it.strip_prefix("token ")?.strip_suffix(" of "));
         if token.is_some_and(has_user_name) {
-            entry.actor = format!("token {ERASED:?} of {}", self.pseudonym);
+            entry.actor = format!("token {ERASED_PLACEHOLDER:?} of {}", self.pseudonym);
             actor.bytes = entry.actor.len() - self.pseudonym.len()..entry.actor.len();
         }
         if entry.command == "token.create" && input.get("name").and_then(Value::as_str).is_some_and(has_user_name) {
-            input.insert("name".into(), ERASED.into());
+            input.insert("name".into(), ERASED_PLACEHOLDER.into());
         }
     }
 }
@@ -185,9 +185,9 @@ fn erase_personal_fields(entry: &mut Entry, input: &mut Input, subjects: &[Subje
         for text in
             input.get_mut(*field).map(|value| strings_without_subjects(field, value, subjects)).unwrap_or_default()
         {
-            replace_quoted(&mut entry.outcome, text, ERASED);
+            replace_quoted(&mut entry.outcome, text, ERASED_PLACEHOLDER);
             let key = text.find('=').filter(|_| *field == "properties").map_or(0, |index| index + 1);
-            text.replace_range(key.., ERASED);
+            text.replace_range(key.., ERASED_PLACEHOLDER);
         }
     }
 }

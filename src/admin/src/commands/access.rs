@@ -15,7 +15,7 @@ use crate::settings::Source;
 use crate::types::{Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period, Saved, Time, done, saved};
 
 /// The length of a token's id, which is a prefix of its hash.
-const ID_DIGITS: usize = 12;
+const TOKEN_ID_DIGITS: usize = 12;
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add(
@@ -23,14 +23,14 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /roles",
         Administrator,
         "Roles. Lists the accounts that have an administrative role.",
-        roles,
+        list_roles,
     );
     registry.add(
         "role.grant",
         "PUT /roles/{account}",
         Administrator,
         "Grant role. It replaces the account's current one, and the account must log in again.",
-        grant,
+        grant_role,
     );
     registry.add(
         "role.get",
@@ -64,7 +64,7 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /setup-links",
         Administrator,
         "Create set-up link. It creates the first administrator, and works once within a day.",
-        setup,
+        create_setup_link,
     );
 }
 
@@ -125,7 +125,7 @@ async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Do
     Ok(holders)
 }
 
-async fn roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
+async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
     let found =
         role_holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
     listing
@@ -149,7 +149,7 @@ struct NewRole {
     domain: Option<Domain>,
 }
 
-fn check_changeable(call: &Call, account: &Account) -> Result<()> {
+fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.config.admins.contains(account) {
         return Err(
             ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, which takes precedence"))
@@ -158,9 +158,9 @@ fn check_changeable(call: &Call, account: &Account) -> Result<()> {
     if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
 }
 
-async fn grant(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
+async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
     users::require_account(&call, &account).await?;
-    check_changeable(&call, &account)?;
+    check_role_changeable(&call, &account)?;
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.map(|it| it.to_string());
     call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
@@ -192,11 +192,11 @@ async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdat
     if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
         return saved(format!("{account} has the role {}.", role.name()), old);
     }
-    grant(call, NewRole { account, role, domain }).await
+    grant_role(call, NewRole { account, role, domain }).await
 }
 
 async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
-    check_changeable(&call, &account)?;
+    check_role_changeable(&call, &account)?;
     let roles = call.store.roles(Some(&account), "").await?;
     if roles.is_empty() {
         return Err(missing(format!("role of {account}")));
@@ -232,7 +232,7 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
         let Grant { role, domain } = Grant::from_stored(&stored.role)?;
         Ok(Token {
             name: stored.name,
-            id: stored.hash.chars().take(ID_DIGITS).collect(),
+            id: stored.hash.chars().take(TOKEN_ID_DIGITS).collect(),
             role,
             domain,
             creator: stored.account.map(|account| account.to_string()),
@@ -280,7 +280,7 @@ async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: New
     }
     let lifetime = lifetime.map_or(90 * DAY_MS, |period| period.as_millis() as u64);
     let secret = call.issue_token(&call.caller, "api", name.trim(), &grant, lifetime).await?;
-    Ok(Issued { id: tokens::digest(&secret)[..ID_DIGITS].into(), token: secret })
+    Ok(Issued { id: tokens::digest(&secret)[..TOKEN_ID_DIGITS].into(), token: secret })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -303,7 +303,7 @@ struct SetupLink {
     link: String,
 }
 
-async fn setup(call: Call, _: Nothing) -> Result<SetupLink> {
+async fn create_setup_link(call: Call, _: Nothing) -> Result<SetupLink> {
     let text = "there is an administrator already; to add one, run `vesta ctl user add` and `vesta ctl role grant`";
     Ok(SetupLink {
         link: call.setup_link_for(&call.caller).await?.ok_or_else(|| ErrorKind::Conflict.with_detail(text))?,

@@ -12,14 +12,14 @@ use crate::statistics;
 use crate::types::{DAY_MS, Day, Domain, Done, Page, done, now};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", daily);
-    registry.add("analytics.rooms", "GET /domains/{domain}/analytics/rooms", Viewer, "Busiest rooms", rooms);
+    registry.add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures);
+    registry.add("analytics.rooms", "GET /domains/{domain}/analytics/rooms", Viewer, "Busiest rooms", list_room_activity);
     registry.add(
         "analytics.clients",
         "GET /domains/{domain}/analytics/clients",
         Viewer,
         "Client software. Counts the users of the last 30 days by their last client.",
-        clients,
+        list_client_usage,
     );
     registry.add(
         "analytics.refresh",
@@ -60,7 +60,7 @@ struct DailyFigures {
     storage: u64,
 }
 
-async fn daily(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
+async fn list_daily_figures(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
     call.check_host(range.domain.as_str())?;
     let first = range.first_day();
     let values = call.store.daily_figures(range.domain.as_str(), first).await?;
@@ -87,7 +87,7 @@ struct RoomActivity {
     messages: u64,
 }
 
-async fn rooms(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
+async fn list_room_activity(call: Call, range: DayRange) -> Result<Page<RoomActivity>> {
     call.check_host(range.domain.as_str())?;
     let rooms = call.store.busiest_rooms(range.domain.as_str(), range.first_day()).await?;
     Ok(rooms.into_iter().map(|(room, messages)| RoomActivity { room, messages }).collect())
@@ -99,7 +99,7 @@ struct ClientUsage {
     users: u64,
 }
 
-async fn clients(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<ClientUsage>> {
+async fn list_client_usage(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<ClientUsage>> {
     call.check_host(domain.as_str())?;
     let clients = call.store.client_counts(domain.as_str()).await?;
     Ok(clients.into_iter().map(|(client, users)| ClientUsage { client, users }).collect())

@@ -18,7 +18,7 @@ use crate::registry::{Call, Effect, Registry};
 use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
-const ALL_ARCHIVED: StoredQuery =
+const ALL_ARCHIVED_QUERY: StoredQuery =
     StoredQuery { view: View::Archived, peer: None, after: None, before: None, ids: None, limit: 500, backwards: true };
 
 pub(super) fn register(registry: &mut Registry) {
@@ -44,7 +44,7 @@ pub(super) fn register(registry: &mut Registry) {
             "GET /rooms/{room}/history",
             Operator,
             "History. Lists the room's archived messages.",
-            history,
+            list_room_history,
         )
         .effect = Effect::AuditedRead;
     registry.add(
@@ -52,9 +52,9 @@ pub(super) fn register(registry: &mut Registry) {
         "PUT /users/{account}/trace",
         Operator,
         "Start trace. Records the structure of the account's stanzas, without their text.",
-        trace,
+        start_trace,
     );
-    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", stanzas);
+    registry.add("stanzas.list", "GET /users/{account}/trace", Operator, "Traced stanzas", list_traced_stanzas);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -91,7 +91,7 @@ struct Message {
     id: StoredId,
 }
 
-fn message(archive: &str, id: StoredId, stanza: &[u8]) -> Message {
+fn message_row(archive: &str, id: StoredId, stanza: &[u8]) -> Message {
     let stanza = Element::parse(stanza).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
     let body = stanza.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let to = stanza.attribute("to").unwrap_or(archive).into();
@@ -106,7 +106,7 @@ fn upper_bound(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     parsed.ok_or_else(|| invalid("invalid cursor"))
 }
 
-fn page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
+fn message_page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
     paging.page(messages, |message| format!("{} {}", message.id.0, message.archive))
 }
 
@@ -130,7 +130,7 @@ async fn read_archive(
         query.ids = Some(call.store.log_search(owner, text, &query).await?.ok_or_else(no_index_error)?);
     }
     let messages = call.store.log_page(owner, &query).await?;
-    Ok(page(paging, messages.iter().rev().map(|it| message(owner.as_str(), it.id, &it.stanza)).collect()))
+    Ok(message_page(paging, messages.iter().rev().map(|it| message_row(owner.as_str(), it.id, &it.stanza)).collect()))
 }
 
 async fn search(
@@ -144,7 +144,7 @@ async fn search(
     let first_of = |day: u64| StoredId::first_of(Timestamp(day * DAY_MS));
     let after = start.map(|day| StoredId(first_of(day.0).0.saturating_sub(1)));
     let before = end.map(|day| first_of(day.0 + 1));
-    let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..ALL_ARCHIVED };
+    let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..ALL_ARCHIVED_QUERY };
     match (account.map(|it| it.0), room.map(|it| it.0), text) {
         (Some(_), Some(_), _) => Err(invalid("specify either an account or a room")),
         (Some(owner), None, text) | (None, Some(owner), text) => {
@@ -161,7 +161,7 @@ async fn search(
                 .store
                 .search_domains(&domains, &text, after.unwrap_or_default(), (id, &owner), paging.fetch_limit() as u32)
                 .await?;
-            Ok(page(&paging, found.iter().map(|it| message(&it.owner, it.id, &it.stanza)).collect()))
+            Ok(message_page(&paging, found.iter().map(|it| message_row(&it.owner, it.id, &it.stanza)).collect()))
         }
     }
 }
@@ -174,12 +174,12 @@ struct RoomHistoryQuery {
     paging: Paging,
 }
 
-async fn history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
+async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
     rooms::check_room(&call.for_modules(), &room)?;
     if !call.store.account_exists(&room).await? {
         return Err(missing(format!("room {room}")));
     }
-    read_archive(&call, &room, ALL_ARCHIVED, None, &paging).await
+    read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await
 }
 
 async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> Result<Done> {
@@ -206,7 +206,7 @@ async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
         let Some(last) = accounts.last() else { return Ok(count) };
         after = Some(last.account.clone());
         for record in &accounts {
-            let mut query = ALL_ARCHIVED;
+            let mut query = ALL_ARCHIVED_QUERY;
             while let messages = admin.store.log_page(&record.account, &query).await?
                 && let Some(first) = messages.first()
             {
@@ -225,7 +225,7 @@ struct StartTrace {
     duration: Option<Period>,
 }
 
-async fn trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
+async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -> Result<Done> {
     users::require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
@@ -251,7 +251,7 @@ pub(crate) struct Stanza {
     stanza: String,
 }
 
-pub(crate) fn local_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
+pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
     let stanzas = admin.router.inspection.tap.stanzas(account).into_iter().rev().map(|it| Stanza {
         time: Time(it.at.0),
         resource: it.session.resource().into(),
@@ -261,7 +261,7 @@ pub(crate) fn local_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
     stanzas.collect()
 }
 
-async fn stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
+async fn list_traced_stanzas(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Stanza>> {
     let mut page: Page<_> =
         call.query_all_routers::<Vec<Stanza>>(Request::Stanzas(account)).await?.into_iter().flatten().collect();
     page.items.sort_by_key(|stanza| std::cmp::Reverse(stanza.time.0));

@@ -12,7 +12,7 @@ use crate::registry::{Call, Registry};
 use crate::types::{Page, Time};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("audit.list", "GET /audit", Administrator, "Audit log", audit);
+    registry.add("audit.list", "GET /audit", Administrator, "Audit log", list_entries);
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -37,7 +37,7 @@ struct Entry {
     id: u64,
 }
 
-async fn audit(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
+async fn list_entries(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
     let text = search.as_deref().unwrap_or_default().trim();
     let rows =
         call.store.audit_page(domain_or_empty(&domain), text, paging.start_number()?, paging.fetch_limit()).await?;

@@ -13,7 +13,7 @@ use crate::settings::BAN;
 use crate::types::{Done, Page, Paging, Period, Time, done, now};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", bans);
+    registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
     registry.add(
         "ban.add",
         "POST /bans",
@@ -32,10 +32,10 @@ struct Ban {
     source: &'static str,
 }
 
-async fn bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
+async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
     let reported = call.nodes.reports().into_iter().flat_map(|(_, report)| report.bans);
     let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
-    for entry in call.entries().await?.into_iter().filter(|entry| entry.key == BAN) {
+    for entry in call.load_setting_entries().await?.into_iter().filter(|entry| entry.key == BAN) {
         let until = entry.value.parse().unwrap_or(0);
         // For 10 s a lifted ban still overrides the connection managers' reports, which lag behind.
         if until > now() || entry.changed_at + 10_000 > now() {

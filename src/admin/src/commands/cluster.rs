@@ -19,33 +19,33 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /cluster/load",
         Viewer,
         "Load. Shows the cluster's sessions, traffic and delivery latency.",
-        load,
+        show_load,
     );
-    registry.add("cluster.samples", "GET /cluster/samples", Viewer, "Last five minutes", samples);
+    registry.add("cluster.samples", "GET /cluster/samples", Viewer, "Last five minutes", list_load_samples);
     registry.add(
         "cluster.health",
         "GET /cluster",
         Viewer,
         "Health. Shows the status of the cluster, its shards and its database.",
-        health,
+        show_health,
     );
-    registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", managers);
-    registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", routers);
+    registry.add("cluster.managers", "GET /cluster/managers", Viewer, "Connection managers", list_managers);
+    registry.add("cluster.routers", "GET /cluster/routers", Viewer, "Session routers", list_routers);
     registry.add(
         "cluster.shards",
         "GET /cluster/shards",
         Viewer,
         "Shards. Lists each shard's leader, replicas and session count.",
-        shards,
+        list_shards,
     );
     registry.add(
         "cluster.certificates",
         "GET /cluster/certificates",
         Viewer,
         "Certificates. Lists the connection managers' certificates and when they expire.",
-        certificates,
+        list_certificates,
     );
-    registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", warnings);
+    registry.add("cluster.warnings", "GET /cluster/warnings", Operator, "Recent warnings", list_warnings);
     registry.add(
         "cluster.drain",
         "DELETE /cluster/managers/{manager}",
@@ -96,8 +96,8 @@ async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
     done("All routers clear their caches within a second.")
 }
 
-async fn load(call: Call, _: Nothing) -> Result<Load> {
-    Ok(call.nodes.total())
+async fn show_load(call: Call, _: Nothing) -> Result<Load> {
+    Ok(call.nodes.total_load())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -107,7 +107,7 @@ struct LoadSample {
     load: Load,
 }
 
-async fn samples(call: Call, _: Nothing) -> Result<Page<LoadSample>> {
+async fn list_load_samples(call: Call, _: Nothing) -> Result<Page<LoadSample>> {
     Ok(call.nodes.samples().into_iter().rev().map(|(time, load)| LoadSample { time: Time(time), load }).collect())
 }
 
@@ -124,7 +124,7 @@ struct Health {
     database: String,
 }
 
-async fn health(call: Call, _: Nothing) -> Result<Health> {
+async fn show_health(call: Call, _: Nothing) -> Result<Health> {
     let status = call.backend.cluster_status().await?;
     let leaderless = status.groups.iter().filter(|group| group.leader.is_none()).count();
     let is_degraded =
@@ -152,7 +152,7 @@ struct Manager {
     load: Load,
 }
 
-async fn managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
+async fn list_managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
     Ok(call
         .nodes
         .reports()
@@ -177,7 +177,7 @@ fn shard_groups(status: &ClusterStatus) -> impl Iterator<Item = &GroupStatus> {
     status.groups.iter().filter(|group| group.shard.is_some())
 }
 
-async fn routers(call: Call, _: Nothing) -> Result<Page<Router>> {
+async fn list_routers(call: Call, _: Nothing) -> Result<Page<Router>> {
     let status = call.backend.cluster_status().await?;
     let routers = status.routers.iter().map(|it| Router {
         router: it.name.clone(),
@@ -207,7 +207,7 @@ struct Shard {
     sessions: Option<u64>,
 }
 
-async fn shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
+async fn list_shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
     let status = call.backend.cluster_status().await?;
     let name = |node: &NodeId| {
         status.routers.iter().find(|it| it.node == *node).map_or_else(|| node.to_string(), |it| it.name.clone())
@@ -232,7 +232,7 @@ struct Certificate {
     expires: Time,
 }
 
-async fn certificates(call: Call, paging: Paging) -> Result<Page<Certificate>> {
+async fn list_certificates(call: Call, paging: Paging) -> Result<Page<Certificate>> {
     let mut certificates = Vec::new();
     for (manager, report) in call.nodes.reports() {
         for (name, expires) in report.certificates {
@@ -254,7 +254,7 @@ struct WarningSearch {
     search: Option<String>,
 }
 
-async fn warnings(call: Call, WarningSearch { search }: WarningSearch) -> Result<Page<Warning>> {
+async fn list_warnings(call: Call, WarningSearch { search }: WarningSearch) -> Result<Page<Warning>> {
     let mut warnings: Vec<_> =
         call.query_all_routers::<Vec<Warning>>(Request::Warnings).await?.into_iter().flatten().collect();
     for (node, report) in call.nodes.reports() {

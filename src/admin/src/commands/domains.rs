@@ -41,14 +41,14 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /settings",
         Viewer,
         "Settings. A key in the configuration file takes precedence.",
-        settings,
+        list_settings,
     );
     registry.add(
         "setting.set",
         "PUT /settings/{key}",
         Administrator,
         "Change. The new value reaches all nodes within seconds.",
-        set,
+        set_setting,
     );
     registry
         .add(
@@ -56,7 +56,7 @@ pub(super) fn register(registry: &mut Registry) {
             "DELETE /settings/{key}",
             Administrator,
             "Reset. Removes the setting's stored value, so that the inherited or default value applies.",
-            reset,
+            reset_setting,
         )
         .effect = Effect::Change;
 }
@@ -67,8 +67,8 @@ struct Host {
     source: Source,
 }
 
-async fn hosts(call: &Call) -> Result<Vec<Host>> {
-    let entries = call.entries().await?;
+async fn host_rows(call: &Call) -> Result<Vec<Host>> {
+    let entries = call.load_setting_entries().await?;
     let host = |name: String| {
         let is_added = entries.iter().any(|entry| entry.key == HOST && entry.scope == name);
         Host { name, source: if is_added { Source::Database } else { Source::File } }
@@ -77,11 +77,11 @@ async fn hosts(call: &Call) -> Result<Vec<Host>> {
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Host>> {
-    listing.select(hosts(&call).await?, |host| host.name.clone())
+    listing.select(host_rows(&call).await?, |host| host.name.clone())
 }
 
 async fn get(call: Call, OneHost { name }: OneHost) -> Result<Host> {
-    hosts(&call)
+    host_rows(&call)
         .await?
         .into_iter()
         .find(|host| host.name == name.as_str())
@@ -107,7 +107,7 @@ async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
 /// Fails if writing or deleting this row would give a host the stored data of another one (threat T63). Data whose owner is unknown,
 /// because its host or service was removed, can be claimed by an administrator of all domains.
 async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
-    let mut entries = call.entries().await?;
+    let mut entries = call.load_setting_entries().await?;
     // If the stored settings are invalid, the owners are unknown. Allow the change, so that the settings can be corrected.
     let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
     entries.retain(|entry| entry.scope != scope || entry.key != key);
@@ -133,7 +133,7 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
 
 async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.check_host(name.as_str())?;
-    if !call.entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
+    if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
         return Err(ErrorKind::Conflict.with_detail(format!("{name} is in the configuration file; remove it there")));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
@@ -152,7 +152,7 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
 pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
-    let described = call.configuration.describe(&call.entries().await?, domain);
+    let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
     // If the stored settings are invalid, list the keys without them, so that they can still be reset.
     described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid)
 }
@@ -167,7 +167,7 @@ struct SettingSearch {
     paging: Paging,
 }
 
-async fn settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
+async fn list_settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
     let all = describe_settings(&call, &domain).await?.into_iter();
     Ok(paging.select(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
         it.key.clone()
@@ -227,12 +227,12 @@ struct NewValue {
     value: Prose,
 }
 
-async fn set(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
+async fn set_setting(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
     change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
     done(format!("Changed {}.", target.key))
 }
 
-async fn reset(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
+async fn reset_setting(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
     change_setting(&call, &domain, &key, None).await?;
     done(format!("Reset {key}."))
 }

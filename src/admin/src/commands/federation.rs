@@ -20,7 +20,7 @@ const TEST_POLLING: (Duration, u32) = (Duration::from_millis(200), 125);
 pub(super) fn register(registry: &mut Registry) {
     registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list);
     let text = "Test connection. Connects to another server unless a stream exists, and reports each step.";
-    registry.add("federation.test", "POST /federation/tests", Operator, text, test);
+    registry.add("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
@@ -116,7 +116,7 @@ impl Step {
     }
 }
 
-async fn test(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
+async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Page<Step>> {
     let (engine, peer) = (call.router.engine().clone(), peer.to_string());
     let local = local.map_or_else(|| call.config.default_domain.clone(), |it| it.to_string());
     let problem = match (engine.routes().kind(&local), engine.routes().kind(&peer)) {

@@ -17,7 +17,7 @@ use crate::registry::{Call, Registry, text_of};
 use crate::settings::Source;
 use crate::types::{Domain, Done, Page, Password, done};
 
-const PROVIDERS: &str = "authentication.providers";
+const PROVIDERS_KEY: &str = "authentication.providers";
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add(
@@ -41,7 +41,7 @@ pub(super) fn register(registry: &mut Registry) {
         "Test directory. Connects with the saved settings, and reports each step.",
         test_ldap,
     );
-    registry.add("ldap.status", "GET /domains/{domain}/ldap/synchronization", Viewer, "Last synchronization", status);
+    registry.add("ldap.status", "GET /domains/{domain}/ldap/synchronization", Viewer, "Last synchronization", show_sync_status);
     registry.add("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, "Synchronize now", synchronize);
     registry.add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
         show::<OidcForm>(call, domain, oidc::NAME)
@@ -128,7 +128,7 @@ struct OidcForm {
 }
 
 /// Returns the provider's current settings as form values.
-fn current_values(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
+fn provider_settings(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
     let settings = call.identity_settings(domain.as_str())?;
     let mut values = if provider == ldap::NAME { json!(settings.ldap) } else { json!(settings.oidc) };
     values["administrators"] = values["roles"]["administrator"].take();
@@ -142,7 +142,7 @@ fn current_values(call: &Call, domain: &Domain, provider: &str) -> Result<Value>
 }
 
 async fn show<Form: DeserializeOwned>(call: Call, OneDomain { domain }: OneDomain, provider: &str) -> Result<Form> {
-    serde_json::from_value(current_values(&call, &domain, provider)?)
+    serde_json::from_value(provider_settings(&call, &domain, provider)?)
         .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
 }
 
@@ -156,7 +156,7 @@ async fn configure(
 ) -> Result<Done> {
     require_all_domains(call)?;
     let (before, settings) =
-        (current_values(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
+        (provider_settings(call, &domain, provider)?, domains::describe_settings(call, &Some(domain.clone())).await?);
     let key = |name: &str| {
         format!("authentication.{provider}.{}", if name == "administrators" { "roles.administrator" } else { name })
     };
@@ -169,11 +169,11 @@ async fn configure(
             ("logins", _) => {
                 let listed = settings
                     .iter()
-                    .filter(|it| it.key == PROVIDERS)
+                    .filter(|it| it.key == PROVIDERS_KEY)
                     .flat_map(|it| it.value.split(", "))
                     .filter(|it| *it != provider);
                 let providers: Vec<_> = (value == "on").then_some(provider).into_iter().chain(listed).collect();
-                (PROVIDERS.into(), if providers.is_empty() { "internal".into() } else { providers.join(",") })
+                (PROVIDERS_KEY.into(), if providers.is_empty() { "internal".into() } else { providers.join(",") })
             }
             ("starttls" | "introspect", _) => (key(name), (value == "on").to_string()),
             (_, Value::Array(_)) => (key(name), text_of(value) + "\n"),
@@ -187,7 +187,7 @@ async fn configure(
             .with_detail(format!("{} is set in the configuration file, which takes precedence", file_setting.key)));
     }
     // The provider is enabled last, when its settings are complete.
-    changes.sort_by_key(|(key, _)| key == PROVIDERS);
+    changes.sort_by_key(|(key, _)| key == PROVIDERS_KEY);
     call.put_entries(
         domain.as_str(),
         &Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())))),
@@ -263,7 +263,7 @@ async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<P
     Ok(numbered_steps(oidc.test(token.as_deref(), &crate::console::redirect_uri(&call)).await))
 }
 
-async fn status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
+async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
     call.check_host(domain.as_str())?;
     Ok(directory::load_state(&call, domain.as_str()).await?.report)
 }

@@ -17,7 +17,7 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /users/{account}/roster",
         UserManager,
         "Contacts. Lists the contacts in the account's roster.",
-        roster,
+        list_contacts,
     );
     registry.add("user.set-contact", "PUT /users/{account}/roster/{contact}", UserManager, "Set contact", set_contact);
     registry.add(
@@ -45,7 +45,7 @@ struct Contact {
     groups: Vec<String>,
 }
 
-async fn roster(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
+async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSearch) -> Result<Page<Contact>> {
     users::require_account(&call, &account).await?;
     let roster = call.send_iq_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
     let contacts = roster.children().map(|item| Contact {

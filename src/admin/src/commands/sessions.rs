@@ -48,14 +48,14 @@ pub(super) fn register(registry: &mut Registry) {
         "PUT /domains/{domain}/motd",
         Operator,
         "Message of the day. Each user gets it once, when they next come online.",
-        motd,
+        set_motd,
     );
     registry.add(
         "message.welcome",
         "PUT /domains/{domain}/welcome",
         Operator,
         "Welcome message. Users get it when they first come online.",
-        welcome,
+        set_welcome_message,
     );
 }
 
@@ -96,7 +96,7 @@ fn presence_text(session: &Session, name: &str) -> Option<String> {
 }
 
 impl Filter {
-    fn visit(&self, admin: &Admin, mut visit: impl FnMut(SessionView<'_>)) {
+    fn for_each_match(&self, admin: &Admin, mut visit: impl FnMut(SessionView<'_>)) {
         let prefix = self.search.as_deref().unwrap_or_default().trim();
         let prefix = prefix
             .split_once('/')
@@ -117,7 +117,7 @@ impl Filter {
 /// Returns this router's first `limit` matching sessions in JID order, starting at the JID `from`.
 pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, limit: usize) -> Vec<Row> {
     let mut page = BTreeMap::new();
-    filter.visit(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {
+    filter.for_each_match(admin, |SessionView { session, manager, shard, is_resumable, is_detached }| {
         let jid = session.jid.as_str();
         if jid >= from
             && (page.len() < limit || page.last_key_value().is_some_and(|(last, _): (&String, _)| jid < last.as_str()))
@@ -174,7 +174,7 @@ pub(crate) struct Count {
 
 pub(crate) fn local_session_count(admin: &Admin, filter: &Filter) -> Count {
     let (mut sessions, mut users) = (0, HashSet::new());
-    filter.visit(admin, |view| {
+    filter.for_each_match(admin, |view| {
         sessions += 1;
         users.insert(view.session.jid.to_bare());
     });
@@ -273,10 +273,10 @@ async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }
     done(if body.is_some() { "Saved the message." } else { "Removed the message." })
 }
 
-async fn motd(call: Call, announcement: Announcement) -> Result<Done> {
+async fn set_motd(call: Call, announcement: Announcement) -> Result<Done> {
     save_announcement(&call, "modules.announcements.motd", announcement).await
 }
 
-async fn welcome(call: Call, announcement: Announcement) -> Result<Done> {
+async fn set_welcome_message(call: Call, announcement: Announcement) -> Result<Done> {
     save_announcement(&call, "modules.announcements.welcome", announcement).await
 }

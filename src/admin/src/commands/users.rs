@@ -36,7 +36,7 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /users/{account}/properties",
         Viewer,
         "Properties. Shows the account's custom key-value pairs.",
-        properties,
+        show_properties,
     );
     registry.add(
         "user.set-properties",
@@ -349,7 +349,7 @@ async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> 
     done(format!("Removed {account}."))
 }
 
-async fn properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
+async fn show_properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
     require_account(&call, &account).await?;
     call.for_modules().properties(&account).await
 }

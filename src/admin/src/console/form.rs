@@ -12,7 +12,7 @@ use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
 use crate::{Error, ErrorKind};
 
 /// The maximum number of rows in one bulk action.
-const BULK_MAX: usize = 1_000;
+const BULK_ROWS_MAX: usize = 1_000;
 
 /// One field of a form.
 #[derive(Template)]
@@ -28,7 +28,7 @@ pub(super) struct Control {
     choices: Vec<String>,
     is_required: bool,
     /// The label of a choice's empty option.
-    blank: &'static str,
+    blank_label: &'static str,
 }
 
 impl Control {
@@ -58,7 +58,7 @@ impl Control {
             value: values.collect::<Vec<_>>().join("\n"),
             choices: if field.kind == Kind::Flag { vec!["true".into(), "false".into()] } else { field.choices.clone() },
             is_required: field.is_required,
-            blank: if field.name == "domain" && !field.is_kept_if_missing() { "All domains" } else { "Unchanged" },
+            blank_label: if field.name == "domain" && !field.is_kept_if_missing() { "All domains" } else { "Unchanged" },
         }
     }
 }
@@ -96,15 +96,15 @@ pub(super) fn command_link(
 #[derive(Template)]
 #[template(path = "form.html")]
 struct FormView {
-    frame: Layout,
+    layout: Layout,
     command: &'static Command,
     is_destructive: bool,
     has_file: bool,
     controls: Vec<Control>,
     /// The values of the rows selected for a bulk action. `field` is the name of their column.
-    each: Vec<String>,
+    bulk_values: Vec<String>,
     field: String,
-    back: String,
+    back_path: String,
     error: String,
 }
 
@@ -119,7 +119,7 @@ fn permitted_command(request: &ConsoleRequest, name: &str) -> Result<&'static Co
     }
     match selected_rows(request).len() {
         0 if request.get("_field").is_some() => Err(invalid("select at least one row first")),
-        count if count > BULK_MAX => Err(invalid(format!("select at most {BULK_MAX} rows"))),
+        count if count > BULK_ROWS_MAX => Err(invalid(format!("select at most {BULK_ROWS_MAX} rows"))),
         _ => Ok(command),
     }
 }
@@ -127,7 +127,7 @@ fn permitted_command(request: &ConsoleRequest, name: &str) -> Result<&'static Co
 fn render_form(
     request: &ConsoleRequest,
     command: &'static Command,
-    each: Vec<String>,
+    bulk_values: Vec<String>,
     error: Option<&Error>,
 ) -> Response {
     let field = request.get("_field").unwrap_or_default();
@@ -135,7 +135,7 @@ fn render_form(
     let control = |field: &Field| {
         let mut control = Control::new(field, &request.parameters, 0);
         if command.name.ends_with(".create") && field.is_kept_if_missing() {
-            control.blank = "Default";
+            control.blank_label = "Default";
         }
         let is_path_parameter = command.path.contains(&format!("{{{}}}", field.name));
         // After an error, the field stays editable so that the user can correct it.
@@ -148,14 +148,14 @@ fn render_form(
         control
     };
     let view = FormView {
-        frame: request.layout(command.title, ""),
+        layout: request.layout(command.title, ""),
         command,
         is_destructive: command.effect == Effect::Destructive,
         has_file: command.inputs.iter().any(Field::is_file),
         controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
-        each,
+        bulk_values,
         field: field.into(),
-        back: local_path_or_root(request.get("_back").unwrap_or("/commands")).into(),
+        back_path: local_path_or_root(request.get("_back").unwrap_or("/commands")).into(),
         error: error.map(|error| as_sentence(&error.detail)).unwrap_or_default(),
     };
     render(error.map_or(StatusCode::OK, |error| error.kind.status()), &view)
@@ -181,19 +181,19 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
     let values = || request.parameters.iter().filter(is_given).map(|(name, value)| (name, value));
     let back = local_path_or_root(request.get("_back").unwrap_or("/commands"));
     if let Some(field) = input_for(command, request.get("_field").unwrap_or_default()) {
-        let each = selected_rows(&request);
-        for (done, value) in each.iter().enumerate() {
+        let bulk_values = selected_rows(&request);
+        for (done, value) in bulk_values.iter().enumerate() {
             if let Err(error) = request
                 .admin
                 .call(&request.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
                 .await
             {
                 let error =
-                    error.kind.with_detail(format!("{done} of {} succeeded; {value} failed: {error}", each.len()));
-                return render_form(&request, command, each[done..].to_vec(), Some(&error));
+                    error.kind.with_detail(format!("{done} of {} succeeded; {value} failed: {error}", bulk_values.len()));
+                return render_form(&request, command, bulk_values[done..].to_vec(), Some(&error));
             }
         }
-        return redirect_with_notice(back, &format!("{}: {} done.", command.title, each.len()));
+        return redirect_with_notice(back, &format!("{}: {} done.", command.title, bulk_values.len()));
     }
     match request.admin.call(&request.caller, &name, command.input_from_text(values())).await {
         Ok(output) if let Some(download) = command.download => download(request.admin.clone(), output),
@@ -218,11 +218,11 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
 #[derive(Template)]
 #[template(path = "commands.html")]
 struct IndexView {
-    frame: Layout,
+    layout: Layout,
     commands: Vec<&'static Command>,
 }
 
-pub(super) async fn index(request: ConsoleRequest) -> Response {
+pub(super) async fn show_command_index(request: ConsoleRequest) -> Response {
     let commands = commands().iter().filter(|command| command.is_permitted_for(&request.caller)).collect();
-    render(StatusCode::OK, &IndexView { frame: request.layout("All commands", ""), commands })
+    render(StatusCode::OK, &IndexView { layout: request.layout("All commands", ""), commands })
 }

@@ -262,7 +262,7 @@ pub(super) async fn log_in(
 }
 
 pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
-    match console_request.admin.revoke(&console_request.secret).await {
+    match console_request.admin.revoke_token(&console_request.secret).await {
         Ok(_) => {
             ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response()
         }
@@ -277,7 +277,7 @@ fn expired_link_error() -> Error {
 
 pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery) -> Response {
     let token = parameter_value(&parse_urlencoded(query.unwrap_or_default().as_bytes()), "token").to_owned();
-    match admin.check_setup(&token).await {
+    match admin.check_setup_token(&token).await {
         Ok(()) => render(
             StatusCode::OK,
             &LoginView { token, account: format!("admin@{}", admin.config.default_domain), ..LoginView::new(&admin) },
@@ -303,7 +303,7 @@ pub(super) async fn set_up(
         ["token", "account", "password", "repeated"].map(|name| parameter_value(&form, name));
     let outcome = async {
         admin
-            .check_setup(token)
+            .check_setup_token(token)
             .await
             .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
         cookie_attributes(&admin, &head.headers)?;
@@ -313,7 +313,7 @@ pub(super) async fn set_up(
         let caller = Caller::unrestricted("set-up link", "console");
         admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
         // If two requests use the same set-up link, only the one that revokes the token gets the role.
-        if !admin.revoke(token).await? {
+        if !admin.revoke_token(token).await? {
             return Err(expired_link_error());
         }
         admin.run(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;

@@ -57,7 +57,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         .route("/logout", post(login::log_out))
         .route("/run/{command}", get(form::show).post(form::submit))
         .route("/export/{command}", get(export::download))
-        .route("/commands", get(form::index))
+        .route("/commands", get(form::show_command_index))
         .fallback(async |request: ConsoleRequest| request.error_page(&missing("such page")));
     PAGES.iter().fold(routes, |routes, page| {
         let routes = routes.route(page.path, get(move |request| show_page(request, page)));
@@ -107,7 +107,7 @@ fn render(status: StatusCode, template: &impl Template) -> Response {
 #[derive(Template)]
 #[template(path = "page.html")]
 struct PageView {
-    frame: Layout,
+    layout: Layout,
     parent: Option<Link>,
     /// The choices of the domain selector. An empty one means all domains.
     domains: Vec<String>,
@@ -115,7 +115,7 @@ struct PageView {
     actions: Vec<Link>,
     panels: Vec<PanelView>,
     /// The URL of the event stream, or empty.
-    live: String,
+    live_url: String,
     error: String,
 }
 
@@ -149,8 +149,8 @@ impl ConsoleRequest {
     }
 
     fn plain_page(&self, title: &str, panels: Vec<PanelView>, parent: Option<Link>) -> PageView {
-        let (domains, domain, actions, live, error) = Default::default();
-        PageView { frame: self.layout(title, ""), parent, domains, domain, actions, panels, live, error }
+        let (domains, domain, actions, live_url, error) = Default::default();
+        PageView { layout: self.layout(title, ""), parent, domains, domain, actions, panels, live_url, error }
     }
 
     fn error_page(&self, error: &Error) -> Response {
@@ -205,7 +205,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
     let hosts = Some(request.admin.hosts())
         .filter(|hosts| hosts.len() > 1 && page.scope != DomainScope::None && request.caller.grant.domain.is_none());
     let view = PageView {
-        frame: request.layout(
+        layout: request.layout(
             page.parent.and_then(|_| request.get(page.title)).unwrap_or(page.title),
             page.parent.unwrap_or(page.path),
         ),
@@ -214,7 +214,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
             .unwrap_or_default(),
         domain: domain.unwrap_or_default().into(),
         actions: page.actions.iter().filter_map(action).collect(),
-        live: if page.panels.iter().any(|panel| panel.is_live) {
+        live_url: if page.panels.iter().any(|panel| panel.is_live) {
             format!("/live{}", request.path_and_query)
         } else {
             String::new()

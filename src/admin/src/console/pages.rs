@@ -70,15 +70,15 @@ pub(super) const fn panel(command: &'static str) -> Panel {
     }
 }
 
-const fn half_width(command: &'static str) -> Panel {
+const fn half_width_panel(command: &'static str) -> Panel {
     Panel { is_half_width: true, ..panel(command) }
 }
 
-const fn live(command: &'static str) -> Panel {
+const fn live_panel(command: &'static str) -> Panel {
     Panel { is_live: true, ..panel(command) }
 }
 
-const fn searchable(command: &'static str) -> Panel {
+const fn searchable_panel(command: &'static str) -> Panel {
     Panel { filters: &["search"], ..panel(command) }
 }
 
@@ -111,7 +111,7 @@ const DEFAULT_PAGE: Page = Page {
 const SESSIONS_PANEL: Panel = Panel {
     hidden_fields: &["tls_version", "priority", "shard", "resumable"],
     row_actions: &["session.close"],
-    ..live("session.list")
+    ..live_panel("session.list")
 };
 
 #[rustfmt::skip]
@@ -119,10 +119,10 @@ pub(super) static PAGES: &[Page] = &[
     Page {
         path: "/", title: "Overview", section: "Monitor", icon: "M3 12h4l3-8 4 16 3-8h4",
         panels: &[
-            Panel { view: View::Tiles, ..live("cluster.load") },
-            Panel { view: View::Charts(&["sessions", "messages_per_second", "latency_ms", "errors_per_second"]), ..live("cluster.samples") },
-            Panel { hidden_fields: &["logins_per_second"], ..live("cluster.managers") },
-            Panel { hidden_fields: &["address"], ..live("cluster.routers") },
+            Panel { view: View::Tiles, ..live_panel("cluster.load") },
+            Panel { view: View::Charts(&["sessions", "messages_per_second", "latency_ms", "errors_per_second"]), ..live_panel("cluster.samples") },
+            Panel { hidden_fields: &["logins_per_second"], ..live_panel("cluster.managers") },
+            Panel { hidden_fields: &["address"], ..live_panel("cluster.routers") },
         ],
         ..DEFAULT_PAGE
     },
@@ -134,14 +134,14 @@ pub(super) static PAGES: &[Page] = &[
                 view: View::Charts(&["daily_active", "monthly_active", "messages", "logins", "new_accounts", "storage"]),
                 filters: &["days"], ..panel("analytics.daily")
             },
-            half_width("analytics.rooms"),
-            half_width("analytics.clients"),
+            half_width_panel("analytics.rooms"),
+            half_width_panel("analytics.clients"),
         ],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/warnings", title: "Warnings", section: "Monitor", icon: "M12 4 3 20h18zM12 10v4M12 17v.1",
-        panels: &[Panel { is_live: true, ..searchable("cluster.warnings") }],
+        panels: &[Panel { is_live: true, ..searchable_panel("cluster.warnings") }],
         ..DEFAULT_PAGE
     },
     Page {
@@ -154,29 +154,29 @@ pub(super) static PAGES: &[Page] = &[
         path: "/user", title: "account", parent: Some("/users"),
         actions: &["message.send", "user.passwd", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
-            Panel { hidden_fields: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half_width("user.show") },
-            Panel { actions: &["user.set-profile"], ..half_width("user.profile") },
+            Panel { hidden_fields: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half_width_panel("user.show") },
+            Panel { actions: &["user.set-profile"], ..half_width_panel("user.profile") },
             SESSIONS_PANEL,
-            Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable("user.roster") },
-            Panel { link: Some("/group"), ..half_width("user.groups") },
-            half_width("user.devices"),
+            Panel { actions: &["user.set-contact"], row_actions: &["user.set-contact", "user.remove-contact"], ..searchable_panel("user.roster") },
+            Panel { link: Some("/group"), ..half_width_panel("user.groups") },
+            half_width_panel("user.devices"),
             Panel { row_actions: &["user.revoke"], ..panel("user.clients") },
-            Panel { row_actions: &["user.remove-node"], ..half_width("user.nodes") },
-            Panel { actions: &["user.set-properties"], ..half_width("user.properties") },
-            Panel { actions: &["stanzas.trace"], ..live("stanzas.list") },
+            Panel { row_actions: &["user.remove-node"], ..half_width_panel("user.nodes") },
+            Panel { actions: &["user.set-properties"], ..half_width_panel("user.properties") },
+            Panel { actions: &["stanzas.trace"], ..live_panel("stanzas.list") },
         ],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/groups", title: "Groups", section: "People", icon: "M6 9a3 3 0 1 0 6 0 3 3 0 1 0-6 0M2 20c1-6 13-6 14 0M16 6c3 1 3 5 0 6M19 16c2 1 3 2 3 4",
         scope: DomainScope::OneDomain, actions: &["group.create"],
-        panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], ..searchable("group.list") }],
+        panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], ..searchable_panel("group.list") }],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.configure", "group.delete"],
         panels: &[
-            Panel { bulk_actions: &["group.remove"], ..searchable("group.show") },
+            Panel { bulk_actions: &["group.remove"], ..searchable_panel("group.show") },
             Panel { actions: &["group.set-properties"], ..panel("group.properties") },
         ],
         ..DEFAULT_PAGE
@@ -189,7 +189,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/session", title: "session", parent: Some("/sessions"), actions: &["message.send", "session.close"],
-        panels: &[live("session.show")],
+        panels: &[live_panel("session.show")],
         ..DEFAULT_PAGE
     },
     Page {
@@ -201,7 +201,7 @@ pub(super) static PAGES: &[Page] = &[
     Page {
         path: "/rooms", title: "Rooms", section: "Content", icon: "M4 5h16v11H9l-5 4z", scope: DomainScope::OneDomain,
         actions: &["room.create"],
-        panels: &[Panel { bulk_actions: &["room.close"], ..searchable("room.list") }],
+        panels: &[Panel { bulk_actions: &["room.close"], ..searchable_panel("room.list") }],
         ..DEFAULT_PAGE
     },
     Page {
@@ -218,14 +218,14 @@ pub(super) static PAGES: &[Page] = &[
     Page {
         path: "/nodes", title: "Pubsub nodes", section: "Content", icon: "M5 11a8 8 0 0 1 8 8M5 5a14 14 0 0 1 14 14M5 18v.1",
         scope: DomainScope::OneDomain, actions: &["pubsub.create"],
-        panels: &[Panel { link: Some("/node"), bulk_actions: &["pubsub.purge", "pubsub.delete"], ..searchable("pubsub.list") }],
+        panels: &[Panel { link: Some("/node"), bulk_actions: &["pubsub.purge", "pubsub.delete"], ..searchable_panel("pubsub.list") }],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/node", title: "node", parent: Some("/nodes"), actions: &["pubsub.purge", "pubsub.delete"],
         panels: &[
-            Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half_width("pubsub.affiliations") },
-            half_width("pubsub.subscriptions"),
+            Panel { actions: &["pubsub.affiliation"], row_actions: &["pubsub.affiliation"], ..half_width_panel("pubsub.affiliations") },
+            half_width_panel("pubsub.subscriptions"),
             Panel { is_on_demand: true, ..panel("pubsub.items") },
             Panel { actions: &["pubsub.configure"], row_actions: &["pubsub.set"], hidden_fields: &["values"], ..panel("pubsub.show") },
         ],
@@ -265,35 +265,35 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/webhook", title: "name", parent: Some("/webhooks"), actions: &["webhook.test", "webhook.retry"],
-        panels: &[live("webhook.deliveries")],
+        panels: &[live_panel("webhook.deliveries")],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/bridges", title: "Bridges", section: "Extend", icon: "M2 17h20M5 17V7M19 17V7M5 7c3 8 11 8 14 0",
-        panels: &[live("bridge.list")],
+        panels: &[live_panel("bridge.list")],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/cluster", title: "Cluster", section: "Server", icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1",
         actions: &["cluster.size", "cluster.clear-cache", "cluster.restart", "cluster.shutdown"],
         panels: &[
-            live("cluster.health"),
-            Panel { row_actions: &["cluster.drain"], ..live("cluster.managers") },
-            Panel { row_actions: &["cluster.decommission"], ..live("cluster.routers") },
-            live("cluster.shards"),
+            live_panel("cluster.health"),
+            Panel { row_actions: &["cluster.drain"], ..live_panel("cluster.managers") },
+            Panel { row_actions: &["cluster.decommission"], ..live_panel("cluster.routers") },
+            live_panel("cluster.shards"),
         ],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/federation", title: "Federation", section: "Server", icon: "M4 8h15l-4-4M20 16H5l4 4",
         actions: &["federation.test"],
-        panels: &[Panel { is_live: true, hidden_fields: &["managers", "description"], row_actions: &["federation.test"], ..searchable("federation.list") }],
+        panels: &[Panel { is_live: true, hidden_fields: &["managers", "description"], row_actions: &["federation.test"], ..searchable_panel("federation.list") }],
         ..DEFAULT_PAGE
     },
     Page {
         path: "/domains", title: "Domains", section: "Server", icon: "M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18 5-5 5-13 0-18",
         actions: &["domain.add"],
-        panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live("cluster.certificates")],
+        panels: &[Panel { row_actions: &["domain.remove"], ..panel("domain.list") }, live_panel("cluster.certificates")],
         ..DEFAULT_PAGE
     },
     Page {
@@ -311,7 +311,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/settings", title: "Settings", section: "Server", icon: "M4 7h16M4 17h16M9 4v6M15 14v6", scope: DomainScope::AnyDomain,
-        panels: &[Panel { row_actions: &["setting.set", "setting.reset"], ..searchable("setting.list") }],
+        panels: &[Panel { row_actions: &["setting.set", "setting.reset"], ..searchable_panel("setting.list") }],
         ..DEFAULT_PAGE
     },
     Page {
@@ -324,7 +324,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/audit", title: "Audit log", section: "Server", icon: "M6 3h12v18H6zM9 8h6M9 12h6M9 16h3", scope: DomainScope::AnyDomain,
-        panels: &[searchable("audit.list")],
+        panels: &[searchable_panel("audit.list")],
         ..DEFAULT_PAGE
     },
 ];

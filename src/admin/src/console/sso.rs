@@ -39,7 +39,7 @@ fn login_error(failure: Failure) -> Error {
     }
 }
 
-async fn provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
+async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
     if !admin.hosts_with_provider(oidc::NAME).iter().any(|host| host == domain) {
         return Err(missing("single sign-on for this domain, or the login has expired"));
@@ -56,7 +56,7 @@ pub(super) async fn begin_login(
     let query = parse_urlencoded(query.unwrap_or_default().as_bytes());
     let outcome = async {
         let (domain, secret) = (parameter_value(&query, "domain"), random_secret()?);
-        let target = provider(&admin, domain, client)
+        let target = oidc_provider(&admin, domain, client)
             .await?
             .authorization_url(&redirect_uri(&admin), &secret)
             .await
@@ -126,7 +126,7 @@ pub(super) async fn finish_login(
     );
     let outcome = async {
         let domain = parameter_value(&pending, "domain");
-        let provider = provider(&admin, domain, client).await?;
+        let provider = oidc_provider(&admin, domain, client).await?;
         if parameter_value(&query, "code").is_empty() {
             return Err(ErrorKind::Unauthenticated.with_detail("the identity provider has not completed the login"));
         }

@@ -22,7 +22,7 @@ use crate::error::{ErrorKind, Result, invalid};
 use crate::types::{Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const PROBLEMS_MAX: usize = 20;
+const REPORTED_PROBLEMS_MAX: usize = 20;
 
 /// The outcome of a synchronization.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -44,7 +44,7 @@ pub(crate) struct Report {
 impl Report {
     /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
     fn record_failure<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
-        if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < PROBLEMS_MAX) {
+        if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < REPORTED_PROBLEMS_MAX) {
             self.problems.push(format!("{subject}: {error}"));
         }
         outcome.ok()

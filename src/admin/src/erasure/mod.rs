@@ -64,6 +64,6 @@ pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>)
         erasure.messages += messages::erase(admin, &call, account).await?;
     }
     records::erase(admin, account).await?;
-    let audit_entries_left = audit::pseudonyms::apply(admin, account, options.audit_scope).await?;
+    let audit_entries_left = audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
     Ok(Report { existed, erasure, roster_entries, audit_entries_left, is_purged: admin.store.purge_deleted().await? })
 }

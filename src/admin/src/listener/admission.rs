@@ -15,7 +15,7 @@ use vesta_common::rate::Rate;
 /// listeners with a million connections.
 const CONNECTIONS_PER_ADDRESS_MAX: u32 = 64;
 /// The longest delay for a connection over the rate limit. A script that connects for each request is slowed down instead of failing.
-const RATE_WAIT_MAX: Duration = Duration::from_millis(500);
+const RATE_LIMIT_DELAY_MAX: Duration = Duration::from_millis(500);
 
 /// The limits that the console shares with the client listeners.
 #[derive(Clone, Debug)]
@@ -87,7 +87,7 @@ impl Admission {
         }
         let (network, configured_max) = (network_of(client), self.limits.connections_per_address);
         let connections_max = if is_banned { configured_max.min(CONNECTIONS_WHILE_BANNED) } else { configured_max };
-        let wait = self.table.lock().admit(network, connections_max, RATE_WAIT_MAX, Instant::now())?;
+        let wait = self.table.lock().admit(network, connections_max, RATE_LIMIT_DELAY_MAX, Instant::now())?;
         let slot = ConnectionSlot { table: self.table.clone(), network };
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;

@@ -74,7 +74,7 @@ fn to_xml_element(name: &str, value: &Value) -> Element {
 }
 
 /// Parses an XML or JSON body. The first character decides the format, because scripts often send the wrong `Content-Type`.
-pub(super) fn read(text: &str) -> Result<Value> {
+pub(super) fn parse_body(text: &str) -> Result<Value> {
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Ok(Value::Null),
         xml if xml.starts_with('<') => Ok(from_xml_element(&parse_document(xml)?)),
@@ -121,10 +121,10 @@ mod tests {
             "<?xml version='1.0'?>\n<x><groups>\n<group>a</group><group>b</group></groups></x>",
             "<groups><group>a</group><group>b</group></groups>",
         ] {
-            assert_eq!(string_items(&read(body).unwrap(), "groups"), ["a", "b"], "{body}");
+            assert_eq!(string_items(&parse_body(body).unwrap(), "groups"), ["a", "b"], "{body}");
         }
         for body in ["", r#"{"groups":null}"#, "<x><groups>\n</groups></x>"] {
-            assert!(string_items(&read(body).unwrap(), "groups").is_empty(), "{body}");
+            assert!(string_items(&parse_body(body).unwrap(), "groups").is_empty(), "{body}");
         }
     }
 }

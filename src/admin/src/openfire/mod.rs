@@ -25,7 +25,7 @@ use crate::{Admin, Error, ErrorKind};
 
 const BASE_PATH: &str = "/plugins/restapi/v1";
 /// The maximum number of items in one list response. These routes have no paging.
-const LIST_MAX: usize = 100_000;
+const LIST_ITEMS_MAX: usize = 100_000;
 /// The maximum number of commands that run concurrently to build one list.
 const CONCURRENCY: usize = 8;
 
@@ -56,9 +56,9 @@ impl Call {
     }
 
     async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
-        let items = self.admin.list(&self.caller, command, input, LIST_MAX + 1).await?;
-        if items.len() > LIST_MAX {
-            Err(invalid(format!("there are more than {LIST_MAX} items; use /api/v1, which has paging")))
+        let items = self.admin.list(&self.caller, command, input, LIST_ITEMS_MAX + 1).await?;
+        if items.len() > LIST_ITEMS_MAX {
+            Err(invalid(format!("there are more than {LIST_ITEMS_MAX} items; use /api/v1, which has paging")))
         } else {
             Ok(items)
         }
@@ -102,7 +102,7 @@ async fn handle(
         let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
         let query = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
         let (call, method) =
-            (Call { admin, caller, domain, query, body: format::read(&body_text)?, body_text }, head.method.as_str());
+            (Call { admin, caller, domain, query, body: format::parse_body(&body_text)?, body_text }, head.method.as_str());
         match path[0] {
             "users" | "lockouts" => Box::pin(users::route(&call, method, &path)).await,
             "groups" => Box::pin(groups::route(&call, method, &path[1..])).await,

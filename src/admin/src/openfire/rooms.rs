@@ -6,7 +6,7 @@ use vesta_modules::xep0045_muc::administration::{main_service, services};
 use vesta_xmpp::BareJid;
 
 use super::format::{Reply, items, string_items};
-use super::sessions::timestamp;
+use super::sessions::to_unix_millis;
 use super::{Call, groups, localpart, unknown_route};
 use crate::error::{Result, invalid, missing};
 use crate::registry::text_of;
@@ -82,7 +82,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             return Ok(Reply::list("participants", occupants(call, room).await?));
         }
         ("GET", ["chatrooms", _, "occupants"]) => return Ok(Reply::list("occupants", occupants(call, room).await?)),
-        ("GET", ["chatrooms", _, "chathistory"]) => return history(call, room).await,
+        ("GET", ["chatrooms", _, "chathistory"]) => return show_history(call, room).await,
         ("POST", ["chatrooms", _, "invite", named @ ..]) => {
             for user in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "jidsToInvite")) {
                 let body = format!("You are invited to xmpp:{room}?join {}", text_of(&call.body["reason"]));
@@ -118,8 +118,8 @@ async fn show(call: &Call, row: &Value) -> Result<Value> {
     let mut room = json!({
         "roomName": localpart(&row["room"]),
         "subject": call.run("room.subject", json!({ "room": row["room"] })).await?["subject"],
-        "creationDate": timestamp(&row["created"]),
-        "modificationDate": timestamp(&row["created"]),
+        "creationDate": to_unix_millis(&row["created"]),
+        "modificationDate": to_unix_millis(&row["created"]),
         "maxUsers": setting("maxusers").parse::<u64>().unwrap_or(0),
         "canAnyoneDiscoverJID": setting("whois") == "anyone",
         "broadcastPresenceRoles": Value::from_iter(setting("presencebroadcast").lines()),
@@ -234,7 +234,7 @@ async fn occupants(call: &Call, room: &str) -> Result<Vec<Value>> {
     Ok(call.list("room.occupants", json!({ "room": room })).await?.iter().map(occupant).collect())
 }
 
-async fn history(call: &Call, room: &str) -> Result<Reply> {
+async fn show_history(call: &Call, room: &str) -> Result<Reply> {
     let newest = call.admin.list(&call.caller, "room.history", json!({ "room": room }), 100).await?;
     let messages = newest.iter().rev().map(|it| {
         json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })

@@ -11,7 +11,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
     match (method, path) {
         ("GET", ["sessions", user @ ..]) if user.len() < 2 => {
             let filter = json!({ "domain": call.domain, "account": user.first().map(|name| call.account(name)) });
-            Ok(Reply::list("sessions", call.list("session.list", filter).await?.iter().map(session)))
+            Ok(Reply::list("sessions", call.list("session.list", filter).await?.iter().map(to_openfire_session)))
         }
         ("DELETE", ["sessions", user]) => {
             for session in call.list("session.list", json!({ "account": call.account(user) })).await? {
@@ -39,11 +39,11 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
 }
 
 /// Converts a command's time value to milliseconds since 1970.
-pub(super) fn timestamp(time: &Value) -> Option<u64> {
+pub(super) fn to_unix_millis(time: &Value) -> Option<u64> {
     serde_json::from_value(time.clone()).ok().map(|time: crate::types::Time| time.0)
 }
 
-fn session(row: &Value) -> Value {
+fn to_openfire_session(row: &Value) -> Value {
     let presence = match row["presence"].as_str().unwrap_or_default() {
         "online" => "Online",
         "away" => "Away",
@@ -61,7 +61,7 @@ fn session(row: &Value) -> Value {
         "presenceStatus": presence,
         "presenceMessage": row["status_text"].as_str().filter(|text| !text.is_empty()),
         "priority": row["priority"].as_i64().unwrap_or(0),
-        "creationDate": timestamp(&row["since"]),
-        "lastActionDate": timestamp(&row["since"]),
+        "creationDate": to_unix_millis(&row["since"]),
+        "lastActionDate": to_unix_millis(&row["since"]),
     })
 }

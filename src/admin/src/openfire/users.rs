@@ -40,7 +40,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
                 change_membership(call, &account, &name, method == "POST").await?;
             }
         }
-        ("GET", ["users", _, "roster"]) => return roster(call, &account).await,
+        ("GET", ["users", _, "roster"]) => return show_roster(call, &account).await,
         ("POST", ["users", _, "roster"]) => set_contact(call, &account, call.required_field("jid")?, true).await?,
         ("PUT", ["users", _, "roster", contact]) => set_contact(call, &account, contact, false).await?,
         ("DELETE", ["users", _, "roster", contact]) => {
@@ -130,7 +130,7 @@ async fn change_membership(call: &Call, account: &str, name: &str, is_added: boo
     Ok(())
 }
 
-async fn roster(call: &Call, account: &str) -> Result<Reply> {
+async fn show_roster(call: &Call, account: &str) -> Result<Reply> {
     let items = call.list("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
         let subscription = SUBSCRIPTIONS.iter().position(|name| it["subscription"] == *name);
         json!({ "jid": it["contact"], "nickname": it["name"], "subscriptionType": subscription, "groups": it["groups"] })

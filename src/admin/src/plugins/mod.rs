@@ -21,7 +21,7 @@ use crate::registry::text_of;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often the members of the groups that rules name are reloaded.
-const GROUPS_INTERVAL: Duration = Duration::from_secs(10);
+const GROUPS_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
     admin.hub.set_rooms(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
@@ -73,10 +73,10 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
 
 async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
     while !groups.is_empty() {
-        let pause = match members(&admin, &groups).await {
+        let pause = match load_group_members(&admin, &groups).await {
             Ok(members) => {
                 admin.hub.set_groups(members);
-                GROUPS_INTERVAL
+                GROUPS_REFRESH_INTERVAL
             }
             Err(error) => {
                 tracing::debug!(%error, "cannot read the groups that rules name; retrying");
@@ -88,7 +88,7 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
 }
 
 /// Returns the members of each group. A group that does not exist has no members.
-async fn members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
+async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
     let mut all = HashMap::new();
     for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {
         let members = optional(

@@ -17,15 +17,15 @@ use crate::error::Result;
 use crate::types::now;
 
 /// The maximum number of undelivered events per webhook (guarantee P7). Further ones are dropped.
-const PENDING_MAX: u64 = 10_000;
+const PENDING_DELIVERIES_MAX: u64 = 10_000;
 /// How many finished deliveries of a webhook stay visible.
-const HISTORY_MAX: u64 = 1_000;
+const DELIVERY_HISTORY_MAX: u64 = 1_000;
 /// The pauses between attempts, in seconds. They add up to about a day.
 const RETRY_DELAYS_SECONDS: [u64; 10] = [1, 5, 15, 60, 300, 1_800, 3_600, 10_800, 21_600, 43_200];
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BATCH_SIZE: usize = 256;
 
-pub(crate) fn new_id(time: u64) -> String {
+pub(crate) fn new_delivery_id(time: u64) -> String {
     format!("msg_{time:013}_{}", &digest(webhook::new_secret())[..16])
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
         }
         for webhook in admin.configuration.plugins().webhooks {
             let wanted: Vec<_> =
-                batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_id(it.time), it)).collect();
+                batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_delivery_id(it.time), it)).collect();
             while !wanted.is_empty()
                 && let Err(error) =
                     store_events(&admin, &webhook, &wanted, fair_shares.entry(webhook.name.clone()).or_default()).await
@@ -59,7 +59,7 @@ async fn store_events(
 ) -> Result<()> {
     let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
-        if pending >= PENDING_MAX || !fair_share.admits(event, pending as usize, PENDING_MAX as usize) {
+        if pending >= PENDING_DELIVERIES_MAX || !fair_share.admits(event, pending as usize, PENDING_DELIVERIES_MAX as usize) {
             metrics::count_delivery(&webhook.name, "dropped");
             continue;
         }
@@ -94,7 +94,7 @@ async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sen
         .await
         .into_iter()
         .collect::<Result<()>>()?;
-    admin.store.prune_deliveries(name, HISTORY_MAX).await?;
+    admin.store.prune_deliveries(name, DELIVERY_HISTORY_MAX).await?;
     Ok(true)
 }
 

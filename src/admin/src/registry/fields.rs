@@ -106,7 +106,7 @@ impl Field {
         text[..1].to_uppercase() + &text[1..]
     }
 
-    /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which `check` refuses later.
+    /// Parses `text` as this field's type and adds it to `input`. Text that does not parse stays a string, which `validate_input` refuses later.
     pub(super) fn parse_into(&self, text: &str, input: &mut Input) {
         let value = match (self.kind, text.trim()) {
             (Kind::List, _) => {
@@ -128,7 +128,7 @@ impl Field {
 }
 
 /// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
-pub(super) fn check(fields: &[Field], input: &Input) -> Result<()> {
+pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
         return Err(invalid(format!("{} is required", field.name)));
     }

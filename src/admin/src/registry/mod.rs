@@ -72,7 +72,7 @@ pub struct Command {
 #[derive(Default)]
 pub struct Registry(Vec<Command>);
 
-static EXTENSION: OnceLock<fn(&mut Registry)> = OnceLock::new();
+static EXTENSION_COMMANDS: OnceLock<fn(&mut Registry)> = OnceLock::new();
 
 static EXTENSION_MODULES: OnceLock<fn(&mut Declarations)> = OnceLock::new();
 
@@ -83,7 +83,7 @@ static REGISTRY: LazyLock<(Vec<Command>, Declarations)> = LazyLock::new(|| {
     for command in std::mem::take(&mut modules.commands) {
         registry.insert(command.map_context(|call: Call| call.for_modules()));
     }
-    EXTENSION.get().inspect(|register| register(&mut registry));
+    EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
     registry.find_read_only_fields();
     (registry.0, modules)
 });
@@ -100,7 +100,7 @@ pub fn modules() -> &'static Declarations {
 
 /// Adds the commands of a binary's own extensions. Only the first call counts, and it must precede any use of the registry.
 pub fn extend(register: fn(&mut Registry)) {
-    EXTENSION.get_or_init(|| register);
+    EXTENSION_COMMANDS.get_or_init(|| register);
 }
 
 /// All commands.
@@ -221,7 +221,7 @@ impl Admin {
             command.read_only.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
         );
         let domain = self.authorize(caller, command, &mut input).await?;
-        fields::check(&command.inputs, &input)?;
+        fields::validate_input(&command.inputs, &input)?;
         let call = Call { admin: self.clone(), caller: caller.clone() };
         if command.effect == Effect::Read {
             return (command.handler)(call, input).await;
@@ -231,7 +231,7 @@ impl Admin {
         self.router.spawn(async move {
             let admin = call.admin.clone();
             let audited = async {
-                let recorded = audit::redacted(command, &input);
+                let recorded = audit::redacted_input(command, &input);
                 let entry = audit::begin(&admin, &call.caller, command.name, &domain, &recorded).await?;
                 let outcome = (command.handler)(call, input).await;
                 audit::finish(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;

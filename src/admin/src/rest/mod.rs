@@ -25,7 +25,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     for command in commands() {
         let method = Method::from_bytes(command.method.as_bytes()).ok().and_then(|it| MethodFilter::try_from(it).ok());
         let handler = move |State(admin): State<Arc<Admin>>, path, request| async move {
-            let output = call(&admin, command, path, request).await?;
+            let output = handle_command_request(&admin, command, path, request).await?;
             Result::Ok(match command.download {
                 Some(download) => download(admin, output),
                 None => Json(output).into_response(),
@@ -38,7 +38,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
-async fn call(
+async fn handle_command_request(
     admin: &Arc<Admin>,
     command: &Command,
     path: std::result::Result<RawPathParams, RawPathParamsRejection>,

@@ -34,17 +34,17 @@ const fn define(
 }
 
 /// The maximum number of items in a list that a command returns.
-const ITEMS_MAX: usize = 2_000;
-const ACCOUNT: FieldDefinition = ("accountjid", JidSingle, "Account");
-const ACCOUNTS: FieldDefinition = ("accountjids", JidMulti, "Accounts");
-const PASSWORD: FieldDefinition = ("password", TextPrivate, "Password");
-const MAX_ITEMS: FieldDefinition = ("max_items", ListSingle, "Maximum number of items");
-const ANNOUNCEMENT: FieldDefinition = ("announcement", TextMulti, "Announcement");
-const MOTD: FieldDefinition = ("motd", TextMulti, "Message of the day");
-const DELAY: FieldDefinition = ("delay", ListSingle, "Delay in seconds");
-const NEW_USER: [FieldDefinition; 6] = [
-    ACCOUNT,
-    PASSWORD,
+const LIST_ITEMS_MAX: usize = 2_000;
+const ACCOUNT_FIELD: FieldDefinition = ("accountjid", JidSingle, "Account");
+const ACCOUNTS_FIELD: FieldDefinition = ("accountjids", JidMulti, "Accounts");
+const PASSWORD_FIELD: FieldDefinition = ("password", TextPrivate, "Password");
+const MAX_ITEMS_FIELD: FieldDefinition = ("max_items", ListSingle, "Maximum number of items");
+const ANNOUNCEMENT_FIELD: FieldDefinition = ("announcement", TextMulti, "Announcement");
+const MOTD_FIELD: FieldDefinition = ("motd", TextMulti, "Message of the day");
+const DELAY_FIELD: FieldDefinition = ("delay", ListSingle, "Delay in seconds");
+const NEW_USER_FIELDS: [FieldDefinition; 6] = [
+    ACCOUNT_FIELD,
+    PASSWORD_FIELD,
     ("password-verify", TextPrivate, "Password again"),
     ("email", TextSingle, "Email address"),
     ("given_name", TextSingle, "Given name"),
@@ -53,15 +53,15 @@ const NEW_USER: [FieldDefinition; 6] = [
 
 #[rustfmt::skip]
 pub(super) const COMMANDS: [CommandDefinition; 30] = [
-    define("add-user", "Add user", "user.add", &NEW_USER),
-    define("delete-user", "Delete users", "user.remove", &[ACCOUNTS]),
-    define("disable-user", "Disable users", "user.lock", &[ACCOUNTS]),
-    define("reenable-user", "Re-enable users", "user.unlock", &[ACCOUNTS]),
-    define("end-user-session", "End sessions", "session.close", &[ACCOUNTS]),
-    define("change-user-password", "Change password", "user.passwd", &[ACCOUNT, PASSWORD]),
-    define("get-user-roster", "Get roster", "user.roster", &[ACCOUNTS]),
-    define("get-user-lastlogin", "Get last login", "user.show", &[ACCOUNTS]),
-    define("user-stats", "Get user statistics", "user.roster", &[ACCOUNT]),
+    define("add-user", "Add user", "user.add", &NEW_USER_FIELDS),
+    define("delete-user", "Delete users", "user.remove", &[ACCOUNTS_FIELD]),
+    define("disable-user", "Disable users", "user.lock", &[ACCOUNTS_FIELD]),
+    define("reenable-user", "Re-enable users", "user.unlock", &[ACCOUNTS_FIELD]),
+    define("end-user-session", "End sessions", "session.close", &[ACCOUNTS_FIELD]),
+    define("change-user-password", "Change password", "user.passwd", &[ACCOUNT_FIELD, PASSWORD_FIELD]),
+    define("get-user-roster", "Get roster", "user.roster", &[ACCOUNTS_FIELD]),
+    define("get-user-lastlogin", "Get last login", "user.show", &[ACCOUNTS_FIELD]),
+    define("user-stats", "Get user statistics", "user.roster", &[ACCOUNT_FIELD]),
     define("edit-blacklist", "Edit blocked addresses", "setting.set", &[("blacklistjids", JidMulti, "Blocked")]),
     define("edit-whitelist", "Edit allowed addresses", "setting.set", &[("whitelistjids", JidMulti, "Allowed")]),
     define("get-registered-users-num", "Count registered users", "user.count", &[]),
@@ -69,20 +69,20 @@ pub(super) const COMMANDS: [CommandDefinition; 30] = [
     define("get-online-users-num", "Count online users", "session.count", &[]),
     define("get-active-users-num", "Count active users", "session.count", &[]),
     define("get-idle-users-num", "Count idle users", "session.count", &[]),
-    define("get-registered-users-list", "List registered users", "user.list", &[MAX_ITEMS]),
-    define("get-disabled-users-list", "List disabled users", "user.list", &[MAX_ITEMS]),
-    define("get-online-users-list", "List online users", "session.list", &[MAX_ITEMS]),
-    define("get-active-users", "List active users", "session.list", &[MAX_ITEMS]),
-    define("get-idle-users", "List idle users", "session.list", &[MAX_ITEMS]),
-    define("announce", "Send announcement", "message.broadcast", &[ANNOUNCEMENT]),
-    define("set-motd", "Set message of the day", "message.motd", &[MOTD]),
-    define("edit-motd", "Edit message of the day", "message.motd", &[MOTD]),
+    define("get-registered-users-list", "List registered users", "user.list", &[MAX_ITEMS_FIELD]),
+    define("get-disabled-users-list", "List disabled users", "user.list", &[MAX_ITEMS_FIELD]),
+    define("get-online-users-list", "List online users", "session.list", &[MAX_ITEMS_FIELD]),
+    define("get-active-users", "List active users", "session.list", &[MAX_ITEMS_FIELD]),
+    define("get-idle-users", "List idle users", "session.list", &[MAX_ITEMS_FIELD]),
+    define("announce", "Send announcement", "message.broadcast", &[ANNOUNCEMENT_FIELD]),
+    define("set-motd", "Set message of the day", "message.motd", &[MOTD_FIELD]),
+    define("edit-motd", "Edit message of the day", "message.motd", &[MOTD_FIELD]),
     define("delete-motd", "Delete message of the day", "message.motd", &[]),
     define("set-welcome", "Set welcome message", "message.welcome", &[("welcome", TextMulti, "Welcome message")]),
     define("delete-welcome", "Delete welcome message", "message.welcome", &[]),
     define("edit-admin", "Edit administrators", "role.grant", &[("adminjids", JidMulti, "Administrators")]),
-    define("restart", "Restart service", "cluster.restart", &[DELAY, ANNOUNCEMENT]),
-    define("shutdown", "Shut down service", "cluster.shutdown", &[DELAY, ANNOUNCEMENT]),
+    define("restart", "Restart service", "cluster.restart", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
+    define("shutdown", "Shut down service", "cluster.shutdown", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
 ];
 
 /// One execution of an ad-hoc command, for the domain that the request was sent to.
@@ -103,8 +103,8 @@ impl Execution<'_> {
     }
 
     async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
-        let limit = self.text("max_items").and_then(|text| text.parse().ok()).unwrap_or(ITEMS_MAX);
-        self.admin.list(self.caller, command, input, limit.min(ITEMS_MAX)).await
+        let limit = self.text("max_items").and_then(|text| text.parse().ok()).unwrap_or(LIST_ITEMS_MAX);
+        self.admin.list(self.caller, command, input, limit.min(LIST_ITEMS_MAX)).await
     }
 
     fn values(&self, name: &str) -> &[String] {

@@ -81,7 +81,7 @@ impl DiscoNodes for ServiceAdministration {
         let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
         let is_for_this_module = request.scope == Scope::Server && (is_list || command_name(node).is_some());
         let Some(admin) = self.admin().filter(|_| is_for_this_module) else { return Ok(None) };
-        let caller = admin.caller(&request.from.to_bare(), FRONT_END).await?;
+        let caller = admin.caller_for_account(&request.from.to_bare(), FRONT_END).await?;
         let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {
             let host = request.stanza.to.clone().unwrap_or_else(|| context.account.jid.to_domain().into());
@@ -138,7 +138,7 @@ async fn execute(
     command: &Command,
 ) -> Result<Element, Error> {
     let forbidden = || ErrorKind::Forbidden.with_detail("your role does not allow this command");
-    let caller = admin.caller(account, FRONT_END).await?.ok_or_else(forbidden)?;
+    let caller = admin.caller_for_account(account, FRONT_END).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
     let definition = definition.ok_or_else(|| crate::error::missing("such command"))?;
     permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;

@@ -40,15 +40,15 @@ struct Switch {
     enabled: Option<bool>,
 }
 
-fn scope<L: ExtensionList>(name: &str) -> String {
+fn entry_scope<L: ExtensionList>(name: &str) -> String {
     format!("{}/{name}", L::KEY)
 }
 
 /// The stored entry, if there is one.
 async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Option<Input>> {
     call.refresh_settings().await?;
-    let scope = scope::<L>(name);
-    match call.entries().await?.iter().find(|it| it.scope == scope) {
+    let scope = entry_scope::<L>(name);
+    match call.load_setting_entries().await?.iter().find(|it| it.scope == scope) {
         Some(entry) => {
             serde_json::from_str(&entry.value).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
         }
@@ -63,7 +63,7 @@ async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Inpu
 }
 
 async fn save<L: ExtensionList>(call: &Call, name: &str, entry: Input) -> Result<()> {
-    call.put_entry(&scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
+    call.put_entry(&entry_scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
 }
 
 /// Converts a form to its name and an entry to store, omitting null fields.
@@ -119,7 +119,7 @@ async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { 
 
 async fn remove<L: ExtensionList>(call: Call, Named { name }: Named) -> Result<Done> {
     require_entry::<L>(&call, &name).await?;
-    call.put_entry(&scope::<L>(&name), L::KEY, None).await?;
+    call.put_entry(&entry_scope::<L>(&name), L::KEY, None).await?;
     done(format!("Removed the {} {name}.", L::DISPLAY_NAME))
 }
 

@@ -11,7 +11,7 @@ use super::{ExtensionList, Named, add, remove, replace, set_enabled, update};
 use crate::access::Role::Administrator;
 use crate::commands::federation::Step;
 use crate::error::{Result, invalid, missing};
-use crate::plugins::webhooks::new_id;
+use crate::plugins::webhooks::new_delivery_id;
 use crate::registry::{Call, Registry};
 use crate::types::{
     Done, Listing, Page, Paging, Password, Saved, Time, done, keep_missing_fields, now, print_only_first_field, saved,
@@ -44,7 +44,7 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /webhooks/{name}/tests",
         Administrator,
         "Test. Sends an event of the type test.",
-        test,
+        test_webhook,
     );
     registry.add(
         "webhook.enable",
@@ -66,14 +66,14 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /webhooks/{name}/deliveries",
         Administrator,
         "Deliveries. Lists the webhook's deliveries and their status.",
-        deliveries,
+        list_deliveries,
     );
     registry.add(
         "webhook.retry",
         "POST /webhooks/{name}/retries",
         Administrator,
         "Retry now. Sends all pending and failed events again.",
-        retry,
+        retry_deliveries,
     );
 }
 
@@ -166,28 +166,28 @@ struct Row {
     failed: u64,
 }
 
-async fn row(call: &Call, Webhook { name, enabled, url, events, include_body, .. }: Webhook) -> Result<Row> {
+async fn webhook_row(call: &Call, Webhook { name, enabled, url, events, include_body, .. }: Webhook) -> Result<Row> {
     let (pending, failed) =
         (call.store.count_deliveries(&name, "pending").await?, call.store.count_deliveries(&name, "failed").await?);
     Ok(Row { name, enabled, url, events, include_body, pending, failed })
 }
 
 async fn get(call: Call, Named { name }: Named) -> Result<Row> {
-    row(&call, find(&call, &name)?).await
+    webhook_row(&call, find(&call, &name)?).await
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
     let mut rows = Vec::new();
     for webhook in call.configuration.plugins().webhooks {
-        rows.push(row(&call, webhook).await?);
+        rows.push(webhook_row(&call, webhook).await?);
     }
     listing.select_all(rows, |row| &row.name)
 }
 
-async fn test(call: Call, Named { name }: Named) -> Result<Page<Step>> {
+async fn test_webhook(call: Call, Named { name }: Named) -> Result<Page<Step>> {
     let sender = Sender::new(&find(&call, &name)?, &call.configuration.plugins()).map_err(invalid)?;
     let body = json!({ "type": "test", "timestamp": Time(now()), "data": {} }).to_string();
-    Ok([Step::new((1, sender.send(&new_id(now()), &body, now()).await))].into_iter().collect())
+    Ok([Step::new((1, sender.send(&new_delivery_id(now()), &body, now()).await))].into_iter().collect())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -212,7 +212,7 @@ struct Delivery {
     id: String,
 }
 
-async fn deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
+async fn list_deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
     find(&call, &name)?;
     let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch_limit()).await?;
     let delivery = |StoredDelivery { id, event, status, attempts, created_at, due_at, response }| {
@@ -222,7 +222,7 @@ async fn deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -
     Ok(paging.page(rows.into_iter().map(delivery).collect(), |it| it.id.clone()))
 }
 
-async fn retry(call: Call, Named { name }: Named) -> Result<Done> {
+async fn retry_deliveries(call: Call, Named { name }: Named) -> Result<Done> {
     find(&call, &name)?;
     done(format!("Events to send again: {}.", call.store.retry_deliveries(&name, now()).await?))
 }
