@@ -11,7 +11,7 @@ use serde::Deserialize;
 pub const DEFAULT_DIRECTORY: &str = "./vesta-data/chat";
 
 const ARCHIVE_BYTES_MAX: usize = 64 << 20;
-const TIMEOUT: Duration = Duration::from_secs(300);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The pinned release.
 #[derive(Deserialize)]
@@ -28,7 +28,7 @@ impl Release {
 
     pub async fn download(&self) -> io::Result<Vec<u8>> {
         let fetch = async {
-            let client = reqwest::Client::builder().timeout(TIMEOUT).build()?;
+            let client = reqwest::Client::builder().timeout(DOWNLOAD_TIMEOUT).build()?;
             let (mut response, mut archive) = (client.get(&self.url).send().await?.error_for_status()?, Vec::new());
             while archive.len() <= ARCHIVE_BYTES_MAX
                 && let Some(chunk) = response.chunk().await?

@@ -79,10 +79,10 @@ impl<E: Extension> DynExtension for E {
     }
 }
 
-static INSTALLED: OnceLock<Vec<Box<dyn DynExtension>>> = OnceLock::new();
+static INSTALLED_EXTENSIONS: OnceLock<Vec<Box<dyn DynExtension>>> = OnceLock::new();
 
 fn installed() -> &'static [Box<dyn DynExtension>] {
-    INSTALLED.get().map_or(&[], Vec::as_slice)
+    INSTALLED_EXTENSIONS.get().map_or(&[], Vec::as_slice)
 }
 
 /// Builds and runs the `vesta` command line with extensions added.
@@ -99,7 +99,7 @@ impl Builder {
 
     /// Runs the command that the process's arguments name. Call it once, from `main`.
     pub fn run(self) -> ExitCode {
-        if INSTALLED.set(self.0).is_err() || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err() {
+        if INSTALLED_EXTENSIONS.set(self.0).is_err() || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err() {
             eprintln!("vesta: the server, or a TLS provider, was set up twice in this process");
             return ExitCode::FAILURE;
         }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::database::{io_failure, no_database};
+use super::database::{io_failure, no_database_error};
 use super::{Failure, RunArguments, output, runtime};
 use crate::compose::{self, DATABASE};
 use crate::config::{environment, load};
@@ -28,7 +28,7 @@ impl BackupArguments {
             return Err(Failure::Usage("the database is PostgreSQL; back it up with pg_dump".into()));
         }
         if !data.join(DATABASE).is_file() {
-            return Err(no_database(data));
+            return Err(no_database_error(data));
         }
         if self.destination.exists() && self.destination.read_dir().map_or(true, |mut entries| entries.next().is_some())
         {

@@ -27,7 +27,7 @@ pub struct BridgeArguments {
     registration: bool,
 }
 
-fn invalid(reason: String) -> ConfigError {
+fn config_error(reason: String) -> ConfigError {
     ConfigError::Invalid { key: "bridges", reason }
 }
 
@@ -40,19 +40,19 @@ impl BridgeArguments {
                     "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
                 ));
             }
-            output::text(settings.bridges.matrix[0].registration().map_err(invalid)? + "\n");
+            output::text(settings.bridges.matrix[0].registration().map_err(config_error)? + "\n");
             return Ok(());
         }
         if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {
-            return Err(invalid(format!(
+            return Err(config_error(format!(
                 "set component.server and component.secret_file for {}, or run `vesta serve`",
                 local.domain
             ))
             .into());
         }
-        let bridges = settings.bridges.prepare(Some(&self.protocol)).map_err(invalid)?;
+        let bridges = settings.bridges.prepare(Some(&self.protocol)).map_err(config_error)?;
         if bridges.is_empty() {
-            return Err(invalid(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into());
+            return Err(config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into());
         }
         runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
     }

@@ -80,7 +80,7 @@ impl CertificatesAction {
         match self {
             CertificatesAction::Ca { out, if_missing: true, .. } if out.join("authority.pem").exists() => Ok(()),
             CertificatesAction::Ca { out, days, .. } => {
-                write(&out, "authority", &create_ca(validity(days)).map_err(|error| refused(&error))?)
+                write_pem_files(&out, "authority", &create_ca(validity_period(days)).map_err(|error| refused(&error))?)
             }
             CertificatesAction::Issue { role, name, ca, out, days, if_missing } => {
                 let role = Role::from(role);
@@ -93,18 +93,18 @@ impl CertificatesAction {
                     None => NodeIdentity { role, name: None },
                 };
                 let ca = Pem { certificate: read(&ca.join("authority.pem"))?, key: read(&ca.join("authority.key"))? };
-                let issued = issue(&ca, &identity, validity(days)).map_err(|error| refused(&error))?;
+                let issued = issue(&ca, &identity, validity_period(days)).map_err(|error| refused(&error))?;
                 if !out.join("authority.pem").exists() {
-                    create(&out.join("authority.pem"), &ca.certificate, 0o644)?;
+                    create_new_file(&out.join("authority.pem"), &ca.certificate, 0o644)?;
                 }
-                write(&out, file_name, &issued)
+                write_pem_files(&out, file_name, &issued)
             }
         }
     }
 }
 
 /// A validity period that ends in `days` days. It starts one day ago, to allow for nodes whose clocks are behind.
-fn validity(days: u32) -> Range<SystemTime> {
+fn validity_period(days: u32) -> Range<SystemTime> {
     const DAY: Duration = Duration::from_secs(24 * 3600);
     let now = SystemTime::UNIX_EPOCH + Duration::from_millis(clock::now().0);
     now - DAY..now + DAY * days
@@ -116,17 +116,17 @@ fn read(path: &Path) -> Result<String, Failure> {
 }
 
 /// Writes a key and its certificate, and prints their paths.
-fn write(directory: &Path, name: &str, pem: &Pem) -> Result<(), Failure> {
+fn write_pem_files(directory: &Path, name: &str, pem: &Pem) -> Result<(), Failure> {
     for (extension, content, mode) in [("key", &pem.key, 0o600), ("pem", &pem.certificate, 0o644)] {
         let path = directory.join(format!("{name}.{extension}"));
-        create(&path, content, mode)?;
+        create_new_file(&path, content, mode)?;
         output::line(path.display());
     }
     Ok(())
 }
 
 /// Creates a file. Fails if the file exists, so that a mistyped command cannot destroy a key that is in use.
-fn create(path: &Path, content: &str, mode: u32) -> Result<(), Failure> {
+fn create_new_file(path: &Path, content: &str, mode: u32) -> Result<(), Failure> {
     let file = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
     let written = file.and_then(|mut file| file.write_all(content.as_bytes()));
     written.map_err(|reason| Failure::Io { what: format!("cannot create {}", path.display()), reason })

@@ -52,12 +52,12 @@ impl Database {
     }
 
     pub(super) fn existing_store(&self, data: &Path) -> Result<&SqlStore, Failure> {
-        self.store.as_deref().ok_or_else(|| no_database(data))
+        self.store.as_deref().ok_or_else(|| no_database_error(data))
     }
 
     pub(super) fn hosts(&self) -> Result<BTreeMap<String, Host>, Failure> {
         let host = |host: &crate::config::settings::Host| {
-            Ok((host.domain.clone(), services(&modules_of(&self.settings.modules, host)?)))
+            Ok((host.domain.clone(), host_services(&modules_of(&self.settings.modules, host)?)))
         };
         self.settings.hosts.iter().map(host).collect()
     }
@@ -82,11 +82,11 @@ impl Drop for Database {
     }
 }
 
-pub(super) fn services(modules: &vesta_modules::Config) -> Host {
+pub(super) fn host_services(modules: &vesta_modules::Config) -> Host {
     Host { rooms: modules.muc.subdomains(), pubsub: modules.pubsub.subdomain.clone() }
 }
 
-pub(super) fn no_database(data: &Path) -> Failure {
+pub(super) fn no_database_error(data: &Path) -> Failure {
     Failure::Usage(format!("there is no {}; name the data directory with --data", data.join(DATABASE).display()))
 }
 

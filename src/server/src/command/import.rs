@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use vesta_migration::{Importer, Options, Report, openfire, users, xep0227};
 
-use super::database::{Database, ProgressDisplay, io_failure, read_file, services};
+use super::database::{Database, ProgressDisplay, host_services, io_failure, read_file};
 use super::{Failure, RunArguments, import_sqlite, output};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
@@ -130,7 +130,7 @@ impl ImportOptions {
             dry_run: self.dry_run,
             overwrite: self.overwrite,
             hosts: database.hosts()?,
-            new_host: services(&database.settings.modules),
+            new_host: host_services(&database.settings.modules),
             iterations: database.settings.authentication.scram_iterations,
             now: crate::clock::now(),
         };

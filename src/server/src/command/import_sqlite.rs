@@ -11,7 +11,7 @@ use vesta_migration::{Progress, Report};
 use vesta_storage::{CopyError, SqliteCopy};
 
 use super::Failure;
-use super::database::{Database, ProgressDisplay, io_failure, no_database};
+use super::database::{Database, ProgressDisplay, io_failure, no_database_error};
 use super::import::ImportOptions;
 use crate::compose::{self, DATABASE, SOCKET};
 use crate::config::{environment, load};
@@ -19,7 +19,7 @@ use crate::config::{environment, load};
 pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions) -> Result<Report, Failure> {
     let (source, mut settings) = (directory.join(DATABASE), load(common.target.config.as_deref(), environment())?);
     if !source.is_file() {
-        return Err(no_database(directory));
+        return Err(no_database_error(directory));
     }
     if let Some(url) = url {
         (settings.storage.url, settings.storage.url_file) = (url, None);

@@ -46,7 +46,7 @@ fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&'a Field> {
     command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
 }
 
-fn argument(field: &Field) -> Arg {
+fn argument_for_field(field: &Field) -> Arg {
     let argument = Arg::new(format!("{GENERATED_ID_PREFIX}{}", field.name))
         .help(field.description.trim_end_matches('.').to_owned());
     let argument = argument.value_name(field.name.to_uppercase()).required(field.is_required);
@@ -85,7 +85,7 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                         Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
                     let about = about.trim_end_matches(['.', ' ']).to_owned();
                     return subject
-                        .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument)));
+                        .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)));
                 };
                 let known: Vec<_> = legacy
                     .get_arguments()
@@ -93,7 +93,7 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                     .map(|it| &it.name)
                     .collect();
                 let added: Vec<_> =
-                    fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument).collect();
+                    fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument_for_field).collect();
                 subject.mut_subcommand(verb, |legacy| legacy.args(added))
             })
         },

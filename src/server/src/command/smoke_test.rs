@@ -22,7 +22,7 @@ use crate::config::quantity::Period;
 use crate::kubernetes::Api;
 
 /// How often the second account logs in again, to get the load balancer to place it on a different connection manager than the first.
-const PLACEMENT_ATTEMPTS: usize = 10;
+const DISTINCT_MANAGER_ATTEMPTS: usize = 10;
 
 /// The options of `vesta ctl smoke-test`.
 #[derive(Debug, Args)]
@@ -50,13 +50,13 @@ struct User {
     jid: vesta_xmpp::FullJid,
 }
 
-fn failed(step: &str, reason: impl std::fmt::Display) -> Failure {
+fn step_failure(step: &str, reason: impl std::fmt::Display) -> Failure {
     Failure::Unreachable(format!("{step} failed: {reason}"))
 }
 
 fn random_hex() -> Result<String, Failure> {
     let mut bytes = [0; 16];
-    aws_lc_rs::rand::fill(&mut bytes).map_err(|error| failed("drawing a random number", error))?;
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|error| step_failure("drawing a random number", error))?;
     Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
 }
 
@@ -79,7 +79,7 @@ impl SmokeTest {
             self.run_checks(server, &accounts, &password, &trust).await
         };
         let mut outcome =
-            tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(failed("the test", elapsed)));
+            tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(step_failure("the test", elapsed)));
         for account in accounts {
             if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
                 output::error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
@@ -105,19 +105,19 @@ impl SmokeTest {
         trust: &Trust,
     ) -> Result<(), Failure> {
         let target = self.server.clone().unwrap_or_else(|| format!("{}:5222", self.domain));
-        TcpStream::connect(&target).await.map_err(|error| failed(&format!("connecting to {target}"), error))?;
+        TcpStream::connect(&target).await.map_err(|error| step_failure(&format!("connecting to {target}"), error))?;
         let (stable_relay, cuttable_relay) = (Relay::start(&target).await?, Relay::start(&target).await?);
         let log_in = async |account: &BareJid, relay: &Relay| {
-            let config = Config::new(account.as_str(), password).map_err(|error| failed("logging in", error))?;
+            let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
             let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
             let (client, events) =
-                Box::pin(Client::connect(config)).await.map_err(|error| failed("logging in", error))?;
-            let jid = client.jid().ok_or_else(|| failed("logging in", "the session ended at once"))?;
+                Box::pin(Client::connect(config)).await.map_err(|error| step_failure("logging in", error))?;
+            let jid = client.jid().ok_or_else(|| step_failure("logging in", "the session ended at once"))?;
             Ok::<_, Failure>(User { client, events, jid })
         };
         let mut first = log_in(&accounts[0], &stable_relay).await?;
         let mut second = log_in(&accounts[1], &cuttable_relay).await?;
-        let attempts = if server.cluster_status().await?.managers.len() > 1 { PLACEMENT_ATTEMPTS } else { 0 };
+        let attempts = if server.cluster_status().await?.managers.len() > 1 { DISTINCT_MANAGER_ATTEMPTS } else { 0 };
         for _ in 0..attempts {
             if self.manager_of(server, &first).await? != self.manager_of(server, &second).await? {
                 break;
@@ -128,20 +128,20 @@ impl SmokeTest {
         let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
         let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
         output::line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
-        chat(&first, &mut second).await?;
-        chat(&second, &mut first).await?;
+        check_message_delivery(&first, &mut second).await?;
+        check_message_delivery(&second, &mut first).await?;
         output::line("Messages arrived in both directions.");
 
         if self.delete_pod {
             let pod =
-                managers.1.ok_or_else(|| failed("deleting a pod", "the session's connection manager is unknown"))?;
+                managers.1.ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
             let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
-            deleted.await.map_err(|error| failed("deleting a pod", error))?;
+            deleted.await.map_err(|error| step_failure("deleting a pod", error))?;
         } else {
             cuttable_relay.cut.notify_waiters();
         }
         second.wait_for("resuming a session", |event| matches!(event, Event::Resumed)).await?;
-        chat(&first, &mut second).await?;
+        check_message_delivery(&first, &mut second).await?;
         output::line("A session was resumed, and received a message.");
         tokio::join!(first.client.close(), second.client.close());
         Ok(())
@@ -154,9 +154,9 @@ impl SmokeTest {
     }
 }
 
-async fn chat(from: &User, to: &mut User) -> Result<(), Failure> {
+async fn check_message_delivery(from: &User, to: &mut User) -> Result<(), Failure> {
     let text = random_hex()?;
-    from.client.chat(to.jid.clone(), &text).await.map_err(|error| failed("sending a message", error))?;
+    from.client.chat(to.jid.clone(), &text).await.map_err(|error| step_failure("sending a message", error))?;
     let is_expected =
         |event: &Event| matches!(event, Event::Message(message) if stanza::body(message).as_deref() == Some(&text));
     to.wait_for("receiving a message", is_expected).await
@@ -167,8 +167,8 @@ impl User {
         loop {
             match self.events.next().await {
                 Some(event) if is_wanted(&event) => return Ok(()),
-                Some(Event::Ended { reason, .. }) => return Err(failed(step, reason)),
-                Some(Event::NewSession { .. }) | None => return Err(failed(step, "the session was lost")),
+                Some(Event::Ended { reason, .. }) => return Err(step_failure(step, reason)),
+                Some(Event::NewSession { .. }) | None => return Err(step_failure(step, "the session was lost")),
                 Some(_) => {}
             }
         }

@@ -18,7 +18,7 @@ use crate::config::{ConfigError, Settings};
 
 const DENY_LIST_BYTES_MAX: u64 = 64 << 20;
 
-fn invalid(key: &'static str) -> impl Fn(String) -> ConfigError {
+fn config_error_for(key: &'static str) -> impl Fn(String) -> ConfigError {
     move |reason| ConfigError::Invalid { key, reason }
 }
 
@@ -37,16 +37,16 @@ pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeM
                 Provider::Anonymous => login::Provider::Anonymous,
                 Provider::Plugin => login::Provider::External(plugins.clone()),
                 Provider::Ldap => login::Provider::External(Arc::new(
-                    Ldap::new(&config.ldap, &host.domain).map_err(invalid("authentication.ldap"))?,
+                    Ldap::new(&config.ldap, &host.domain).map_err(config_error_for("authentication.ldap"))?,
                 )),
                 Provider::Oidc => login::Provider::External(Arc::new(
-                    Oidc::new(&config.oidc, &host.domain).map_err(invalid("authentication.oidc"))?,
+                    Oidc::new(&config.oidc, &host.domain).map_err(config_error_for("authentication.oidc"))?,
                 )),
             })
         };
         // Hosts that inherit the same deny list share one copy of it.
         let source = (config.password_deny_list.clone(), config.password_deny_list_file.clone());
-        let denied = deny_lists.get(&source).cloned().map_or_else(|| deny_list(&config), Ok)?;
+        let denied = deny_lists.get(&source).cloned().map_or_else(|| load_password_deny_list(&config), Ok)?;
         deny_lists.insert(source, denied.clone());
         let policy = Policy {
             providers: config.providers.iter().map(provider).collect::<Result<_, ConfigError>>()?,
@@ -65,16 +65,16 @@ pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeM
 /// # Errors
 /// The deny list is unusable.
 pub fn password_rules(config: &Authentication) -> Result<PasswordRules, ConfigError> {
-    Ok(PasswordRules { length_min: config.password_length_min, denied: deny_list(config)? })
+    Ok(PasswordRules { length_min: config.password_length_min, denied: load_password_deny_list(config)? })
 }
 
-fn deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
+fn load_password_deny_list(config: &Authentication) -> Result<Arc<HashSet<String>>, ConfigError> {
     let text = config
         .password_deny_list_file
         .as_deref()
         .map(read_text)
         .transpose()
-        .map_err(invalid("authentication.password_deny_list_file"))?;
+        .map_err(config_error_for("authentication.password_deny_list_file"))?;
     let listed = text
         .iter()
         .flat_map(|text| text.split(['\r', '\n']))
@@ -110,7 +110,7 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
         if let Some(path) = config.client_ca_file.as_ref().filter(|_| config.has(Provider::Certificate)) {
             cas.insert(
                 host.domain.clone(),
-                ClientCa::load(path).map_err(|error| invalid("authentication.client_ca_file")(error.to_string()))?,
+                ClientCa::load(path).map_err(|error| config_error_for("authentication.client_ca_file")(error.to_string()))?,
             );
         }
     }

@@ -83,7 +83,7 @@ impl Certificates {
         expiry: &CertificateExpiry,
     ) -> Result<Self, ComposeError> {
         let settings = live.get();
-        let mut config = super::manager::tls(&settings, data);
+        let mut config = super::manager::tls_config(&settings, data);
         let mut name = settings.hosts[0].domain.clone();
         let source = match (
             console_certificate_files(&settings).map_err(console_certificate_error)?,
@@ -128,7 +128,7 @@ impl Certificates {
         let interval = super::manager::certificate_reload_interval(&settings);
         let mut updater = hosts.map(|config| HostCertificateUpdater {
             config,
-            acme: super::web::acme(&settings),
+            acme: super::web::acme_config(&settings),
             first_host: settings.hosts[0].domain.clone(),
             installed: HashMap::new(),
             running_router: running_router.clone(),

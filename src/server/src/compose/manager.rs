@@ -27,7 +27,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.starttls = clients.starttls.clone();
     config.direct_tls = clients.direct_tls.clone();
     config.bytestreams = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
-    config.acme = super::web::acme(settings);
+    config.acme = super::web::acme_config(settings);
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
     // The stream feature is per listener. Whether a given host allows registration is checked when the request is handled.
@@ -38,8 +38,8 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
         offer.invitations = engine.accepts_invitations(&host.domain);
     }
     super::authentication::configure_manager(&mut config, settings, engine)?;
-    config.tls = tls(settings, data);
-    config.limits = limits(settings);
+    config.tls = tls_config(settings, data);
+    config.limits = limits_config(settings);
     config.liveness = LivenessConfig {
         ping_after: clients.keepalive_interval.0,
         unacknowledged_max: clients.tcp_user_timeout.0,
@@ -52,12 +52,12 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
 }
 
 /// The addresses of the cluster's routers.
-pub fn routers(settings: &Settings) -> Vec<Arc<str>> {
+pub fn router_addresses(settings: &Settings) -> Vec<Arc<str>> {
     settings.cluster.join.iter().map(|name| name.as_str().into()).collect()
 }
 
 /// Creates the Redis store through which the connection manager `name` shares limits and bans with the others.
-pub fn redis(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputation>, ComposeError> {
+pub fn redis_reputation(credentials: &Credentials, name: &str) -> Result<Arc<RedisReputation>, ComposeError> {
     let redis = RedisReputation::new(credentials, name, FAILURES_TTL);
     redis.map(Arc::new).map_err(|reason| ComposeError::Setting { key: "redis.url", reason })
 }
@@ -77,7 +77,7 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
 }
 
 /// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
-pub(super) fn tls(settings: &Settings, data: &Path) -> TlsConfig {
+pub(super) fn tls_config(settings: &Settings, data: &Path) -> TlsConfig {
     let reload_every = certificate_reload_interval(settings);
     TlsConfig { certificates: host_certificates(settings), directory: data.join(CERTIFICATES), reload_every }
 }
@@ -92,7 +92,7 @@ pub(super) fn connection_rate(settings: &Settings) -> Rate {
     Rate { per_second, burst: 10.0 * per_second }
 }
 
-fn limits(settings: &Settings) -> LimitsConfig {
+fn limits_config(settings: &Settings) -> LimitsConfig {
     let limits = &settings.limits;
     let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     let connections_max = limits.connections.min(open_files::connections_max());

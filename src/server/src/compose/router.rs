@@ -16,7 +16,7 @@ use super::{ComposeError, identity};
 use crate::config::{Settings, secrets};
 
 /// The subdirectory of the data directory that holds a router's Raft state.
-pub const RAFT: &str = "raft";
+pub const RAFT_DIRECTORY: &str = "raft";
 /// The SQLite database in the data directory.
 pub const DATABASE: &str = "vesta.db";
 /// The interval between checks of the database's durability settings.
@@ -156,7 +156,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
         join: cluster.join.clone(),
         zone: identity::zone(settings).await?,
         shards: cluster.shards,
-        log: LogLocation::Disk(data.join(RAFT)),
+        log: LogLocation::Disk(data.join(RAFT_DIRECTORY)),
         manager_grace: cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: cluster.shard_recovery_timeout.0,
@@ -166,7 +166,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
 
 /// Deletes the router's Raft data, so that it next joins a cluster as a new member.
 pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
-    let directory = data.join(RAFT);
+    let directory = data.join(RAFT_DIRECTORY);
     match std::fs::remove_dir_all(&directory) {
         Err(reason) if reason.kind() != std::io::ErrorKind::NotFound => {
             Err(ComposeError::Directory { path: directory, reason })

@@ -14,7 +14,7 @@ use crate::config::{ConfigError, Settings, secrets};
 const SYSTEM_CHAT_DIRECTORY: &str = "/usr/share/vesta/chat";
 
 /// The listen addresses for HTTP and HTTPS, and whether they are the defaults.
-fn listeners(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketAddr>, bool) {
+fn listen_addresses(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketAddr>, bool) {
     let loopback = |port| vec![SocketAddr::from((Ipv4Addr::LOCALHOST, port))];
     match (settings.web.http.clone(), settings.web.https.clone()) {
         (None, None) if roles == Roles::All => (loopback(7070), loopback(7443), true),
@@ -27,10 +27,10 @@ fn listeners(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<SocketA
 /// # Errors
 /// The S3 secret cannot be read.
 pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfig, ConfigError> {
-    let (http, https, is_default) = listeners(settings, roles);
+    let (http, https, is_default) = listen_addresses(settings, roles);
     let has_listener = !http.is_empty() || !https.is_empty();
     let Settings { web, files, .. } = settings;
-    let storage = (has_listener && has_storage(settings, roles)).then(|| storage(settings, data)).transpose()?;
+    let storage = (has_listener && has_upload_storage(settings, roles)).then(|| upload_storage(settings, data)).transpose()?;
     Ok(WebConfig {
         optional: if is_default { [&http[..], &https].concat() } else { Vec::new() },
         http,
@@ -43,7 +43,7 @@ pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfi
     })
 }
 
-fn storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigError> {
+fn upload_storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigError> {
     let files = &settings.files;
     Ok(match &files.s3_bucket {
         Some(bucket) => Storage::S3(S3Config {
@@ -58,7 +58,7 @@ fn storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigError> {
 
 /// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or the directory.
 pub fn files(settings: &Settings, data: &Path) -> vesta_migration::personal::Files {
-    match storage(settings, data).map_err(|error| error.to_string())? {
+    match upload_storage(settings, data).map_err(|error| error.to_string())? {
         Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
             Err("this node has no access to the bucket: set files.s3_region or files.s3_endpoint, and its credentials"
                 .into())
@@ -81,7 +81,7 @@ pub fn chat(settings: &Settings, data: &Path) -> Option<ChatConfig> {
     settings.web.chat.then_some(ChatConfig { directory, install_command })
 }
 
-fn has_storage(settings: &Settings, roles: Roles) -> bool {
+fn has_upload_storage(settings: &Settings, roles: Roles) -> bool {
     roles == Roles::All || settings.files.s3_bucket.is_some() || settings.files.directory.is_some()
 }
 
@@ -91,10 +91,10 @@ fn public_url(settings: &Settings) -> Option<Url> {
 
 /// The default of `modules.upload.url`. `None` if clients of this domain could not reach it, or if files cannot be stored.
 pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
-    let (_, https, _) = listeners(settings, roles);
+    let (_, https, _) = listen_addresses(settings, roles);
     let reachable = https.iter().find(|address| domain == "localhost" || !address.ip().is_loopback());
     match (&settings.web.public_url, reachable) {
-        _ if !has_storage(settings, roles) => None,
+        _ if !has_upload_storage(settings, roles) => None,
         (Some(url), _) => Some(url.clone()),
         _ if roles != Roles::All => None,
         (None, Some(https)) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
@@ -105,7 +105,7 @@ pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
 /// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
 pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && domain == "localhost" && settings.web.public_url.is_none();
-    listeners(settings, roles).0.first().filter(|_| is_local).map(|http| format!("http://localhost:{}/", http.port()))
+    listen_addresses(settings, roles).0.first().filter(|_| is_local).map(|http| format!("http://localhost:{}/", http.port()))
 }
 
 /// The DNS name in `web.public_url`, if it is not a virtual host's domain.
@@ -121,7 +121,7 @@ pub fn certificate(settings: &Settings) -> Option<HostCertificate> {
 }
 
 /// The ACME configuration, with the DNS names that need a certificate. `None` if ACME is disabled.
-pub fn acme(settings: &Settings) -> Option<AcmeConfig> {
+pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
     let Settings { acme, web, .. } = settings;
     let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).flat_map(|host| {
         // Other servers check the certificates of services and components too.

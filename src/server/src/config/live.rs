@@ -96,7 +96,7 @@ impl LiveSettings {
 
 /// The keys that differ between two configurations and take effect only after a restart.
 pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<String> {
-    const RELOADABLE: [&str; 7] = [
+    const RELOADABLE_KEYS: [&str; 7] = [
         "storage.url_file",
         "storage.password_file",
         "redis.url_file",
@@ -107,7 +107,7 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     ];
     fn collect_changed_keys(old: &serde_json::Value, new: &serde_json::Value, path: &str, out: &mut Vec<String>) {
         match old.as_object() {
-            _ if old == new || RELOADABLE.contains(&path) => {}
+            _ if old == new || RELOADABLE_KEYS.contains(&path) => {}
             // The database and Redis URLs are reloadable, but switching to or from SQLite, or Redis on or off, needs a restart.
             _ if ["storage.url", "redis.url"].contains(&path)
                 && [old, new].iter().all(|it| it.as_str().is_some_and(|it| it != "sqlite")) => {}

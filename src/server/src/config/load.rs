@@ -65,9 +65,9 @@ fn suggestion_suffix(nearest: &Option<String>) -> String {
 }
 
 /// The upper bound of `limits.stanza`. Nodes exchange stanzas in batches, in messages of up to 16 MiB.
-const STANZA_MAX: u64 = 4 * 1024 * 1024;
+const STANZA_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// The upper bound of `limits.send_buffer`. The bytes queued for one client are counted in 32 bits.
-const SEND_BUFFER_MAX: u64 = 1024 * 1024 * 1024;
+const SEND_BUFFER_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 /// Reads the file, if one is given, and applies the overrides in `environment`.
 ///
@@ -248,10 +248,10 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         return invalid("limits.login_attempts", "at least 2 (RFC 6120 §6.4.5)".into());
     }
     let stanzas = [settings.limits.stanza_before_login.0, settings.limits.stanza.0];
-    if stanzas.iter().any(|bytes| !(10_000..=STANZA_MAX).contains(bytes)) {
+    if stanzas.iter().any(|bytes| !(10_000..=STANZA_BYTES_MAX).contains(bytes)) {
         return invalid("limits.stanza", "10000 B (RFC 6120 §13.12) to 4 MiB".into());
     }
-    if !(1..=SEND_BUFFER_MAX).contains(&settings.limits.send_buffer.0) {
+    if !(1..=SEND_BUFFER_BYTES_MAX).contains(&settings.limits.send_buffer.0) {
         return invalid("limits.send_buffer", "1 B to 1 GiB".into());
     }
     for (key, rate) in [

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Settings, address};
 
-const PORT: u16 = 7777;
+const DEFAULT_PORT: u16 = 7777;
 
 /// The SOCKS5 proxy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -28,7 +28,7 @@ impl Default for Proxy {
     fn default() -> Self {
         Self {
             enabled: false,
-            listen: vec![(Ipv4Addr::UNSPECIFIED, PORT).into(), (Ipv6Addr::UNSPECIFIED, PORT).into()],
+            listen: vec![(Ipv4Addr::UNSPECIFIED, DEFAULT_PORT).into(), (Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into()],
             public_host: None,
             public_port: None,
         }
@@ -38,7 +38,7 @@ impl Default for Proxy {
 /// Builds the configuration of the XEP-0065 module. `None` if the proxy is disabled.
 pub fn module(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
     let (domain, port) =
-        (hosts[0].domain.clone(), proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(PORT));
+        (hosts[0].domain.clone(), proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(DEFAULT_PORT));
     proxy.enabled.then(|| vesta_modules::xep0065_proxy::Config {
         host: proxy.public_host.clone().unwrap_or(domain.clone()),
         domain,

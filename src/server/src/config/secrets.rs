@@ -20,10 +20,10 @@ pub struct Credentials {
 /// A file cannot be read or is empty.
 pub fn storage(settings: &Settings) -> Result<Credentials, ConfigError> {
     let storage = &settings.storage;
-    let url = read("storage.url_file", storage.url_file.as_deref())?;
+    let url = read_secret_file("storage.url_file", storage.url_file.as_deref())?;
     Ok(Credentials {
         url: url.as_deref().unwrap_or(&storage.url).trim().to_owned(),
-        password: read("storage.password_file", storage.password_file.as_deref())?,
+        password: read_secret_file("storage.password_file", storage.password_file.as_deref())?,
     })
 }
 
@@ -33,10 +33,10 @@ pub fn storage(settings: &Settings) -> Result<Credentials, ConfigError> {
 /// A file cannot be read or is empty.
 pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
     let redis = &settings.redis;
-    let Some(url) = read("redis.url_file", redis.url_file.as_deref())?.or_else(|| redis.url.clone()) else {
+    let Some(url) = read_secret_file("redis.url_file", redis.url_file.as_deref())?.or_else(|| redis.url.clone()) else {
         return Ok(None);
     };
-    let password = read("redis.password_file", redis.password_file.as_deref())?;
+    let password = read_secret_file("redis.password_file", redis.password_file.as_deref())?;
     Ok(Some(Credentials { url: url.trim().to_owned(), password }))
 }
 
@@ -45,7 +45,7 @@ pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
 /// # Errors
 /// The file cannot be read or is empty.
 pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, ConfigError> {
-    let secret = read("files.s3_secret_file", settings.files.s3_secret_file.as_deref())?;
+    let secret = read_secret_file("files.s3_secret_file", settings.files.s3_secret_file.as_deref())?;
     Ok(settings.files.s3_access_key_id.clone().zip(secret.map(|secret| secret.trim().into())))
 }
 
@@ -54,7 +54,7 @@ pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, C
 /// # Errors
 /// The file cannot be read or is empty.
 pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, ConfigError> {
-    Ok(read("console.openfire_secret_file", settings.console.openfire_secret_file.as_deref())?
+    Ok(read_secret_file("console.openfire_secret_file", settings.console.openfire_secret_file.as_deref())?
         .map(|secret| secret.trim().into()))
 }
 
@@ -64,7 +64,7 @@ pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, Confi
 /// A component has no secret or two, or its file cannot be read.
 pub fn components(settings: &Settings) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
     let secret = |component: &super::peers::External| match (
-        read("components.external.secret_file", component.secret_file.as_deref())?,
+        read_secret_file("components.external.secret_file", component.secret_file.as_deref())?,
         component.secret.clone(),
     ) {
         (Some(secret), None) | (None, Some(secret)) if !secret.is_empty() => {
@@ -84,7 +84,7 @@ pub fn components(settings: &Settings) -> Result<std::collections::BTreeMap<Stri
 /// The file cannot be read or has an invalid line.
 pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
     const KEY: &str = "telemetry.headers_file";
-    let lines = read(KEY, settings.telemetry.headers_file.as_deref())?.unwrap_or_default();
+    let lines = read_secret_file(KEY, settings.telemetry.headers_file.as_deref())?.unwrap_or_default();
     settings.telemetry.headers.with_lines(&lines).map_err(|reason| ConfigError::Invalid { key: KEY, reason })
 }
 
@@ -96,7 +96,7 @@ pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), Confi
     const KEY: &str = "modules.external_services.secret_file";
     let turn = &mut modules.external_services;
     if let Some(secret) =
-        read(KEY, Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()))?
+        read_secret_file(KEY, Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()))?
     {
         turn.secret = secret;
     }
@@ -110,7 +110,7 @@ pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), Confi
 }
 
 /// A file's text without a byte order mark and without line breaks at its end.
-fn read(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
+fn read_secret_file(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
     path.map(vesta_common::secret::read).transpose().map_err(|reason| ConfigError::Invalid { key, reason })
 }
 
@@ -121,7 +121,7 @@ mod tests {
     fn read_bytes(content: &[u8]) -> Result<Option<String>, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), content).unwrap();
-        read("storage.password_file", Some(file.path())).map_err(|error| error.to_string())
+        read_secret_file("storage.password_file", Some(file.path())).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -22,9 +22,9 @@ pub(super) fn apply(
     let is_override =
         |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_kubernetes_service_variable(name, value);
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
-    variables.sort_by_cached_key(|(name, _)| (current_name(name).is_none(), name.clone()));
+    variables.sort_by_cached_key(|(name, _)| (renamed_variable(name).is_none(), name.clone()));
     for (name, value) in variables {
-        set_key(table, keys, &current_name(&name).unwrap_or(name), &value)?;
+        set_key(table, keys, &renamed_variable(&name).unwrap_or(name), &value)?;
     }
     Ok(())
 }
@@ -34,7 +34,7 @@ fn variable_name(path: &str) -> String {
 }
 
 /// The current name of a variable that was renamed.
-fn current_name(name: &str) -> Option<String> {
+fn renamed_variable(name: &str) -> Option<String> {
     let (table, _, new) = RENAMED.iter().find(|(table, old, _)| variable_name(&format!("{table}.{old}")) == name)?;
     Some(variable_name(&format!("{table}.{new}")))
 }

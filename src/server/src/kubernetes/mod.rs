@@ -11,8 +11,8 @@ use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde_json::{Value, json};
 
-const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-const TIMEOUT: Duration = Duration::from_secs(3);
+const SERVICE_ACCOUNT_DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A failed Kubernetes API call, with a message for the operator.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,7 +44,7 @@ impl Api {
         let client = Client::builder()
             .tls_backend_preconfigured(tls)
             .no_proxy()
-            .timeout(TIMEOUT)
+            .timeout(REQUEST_TIMEOUT)
             .build()
             .map_err(error_with_causes)?;
         Ok(Self { client, base, namespace: read_service_account_file("namespace")?.trim().to_owned() })
@@ -111,7 +111,7 @@ impl Api {
 }
 
 fn read_service_account_file(name: &str) -> Result<String, ApiError> {
-    let path = Path::new(SERVICE_ACCOUNT).join(name);
+    let path = Path::new(SERVICE_ACCOUNT_DIRECTORY).join(name);
     std::fs::read_to_string(&path).map_err(|error| ApiError(format!("cannot read {}: {error}", path.display())))
 }
 

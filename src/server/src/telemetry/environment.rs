@@ -28,8 +28,8 @@ pub struct Export {
     pub(super) logs: Option<Destination>,
     pub(super) tracer: TracerConfig,
     pub(super) metrics_interval: Duration,
-    pub(super) span_queue: usize,
-    pub(super) log_queue: usize,
+    pub(super) span_queue_size: usize,
+    pub(super) log_queue_size: usize,
     pub(super) service_name: Option<String>,
     /// One line for each variable that was ignored.
     pub warnings: Vec<String>,
@@ -75,7 +75,7 @@ impl Export {
             choice_parser(&[("cumulative", ())]),
         );
         let interval = variables.get("OTEL_METRIC_EXPORT_INTERVAL", "a number of milliseconds", parse_milliseconds);
-        let [span_queue, log_queue] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
+        let [span_queue_size, log_queue_size] = ["OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BLRP_MAX_QUEUE_SIZE"].map(|name| {
             let size = |text: &str| text.parse().ok().filter(|size| (1..=QUEUE_SIZE_MAX).contains(size));
             variables.get(name, "a number from 1 to 1048576", size).unwrap_or(DEFAULT_QUEUE_SIZE)
         });
@@ -91,8 +91,8 @@ impl Export {
                 per_second: settings.traces_per_second,
             },
             metrics_interval: interval.unwrap_or(settings.metrics_interval.0).max(Duration::from_secs(1)),
-            span_queue,
-            log_queue,
+            span_queue_size,
+            log_queue_size,
             service_name: variables.values.remove("OTEL_SERVICE_NAME"),
             warnings: variables.warnings,
         })

@@ -22,7 +22,7 @@ use crate::config::settings::LogFormat;
 
 /// Builds the filter from `telemetry.log`. It silences the exporter's own logs, which would report every failed attempt, whereas
 /// [`super::signal`] reports the problem once.
-pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
+pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
     // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its crates.
     if filter.max_level_hint().is_none_or(|level| level > LevelFilter::WARN) {
@@ -36,19 +36,19 @@ pub(super) fn filter(directives: &str) -> Result<EnvFilter, ParseError> {
 /// Replaces the directives of a filter that is in use.
 pub(super) type FilterHandle = reload::Handle<EnvFilter, Registry>;
 
-/// A filter for events that pass both [`filter`] and `is_wanted`. It rejects all spans, so an unexported span costs one comparison.
+/// A filter for events that pass both [`parse_filter`] and `is_wanted`. It rejects all spans, so an unexported span costs one comparison.
 pub(super) fn event_filter(
     directives: &str,
     is_wanted: fn(&Metadata<'_>) -> bool,
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
     let is_wanted = filter_fn(move |metadata| metadata.is_event() && is_wanted(metadata));
-    let (by_level, handle) = reload::Layer::new(filter(directives)?);
+    let (by_level, handle) = reload::Layer::new(parse_filter(directives)?);
     // The hint keeps `is_wanted` from lowering the maximum level.
     Ok((FilterExt::<Registry>::and(by_level, is_wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 
 /// The layer that writes events to `writer`, in colour if `colours` is set and the format is human-readable.
-pub(super) fn layer<S, W>(format: LogFormat, writer: W, colours: bool) -> Box<dyn Layer<S> + Send + Sync>
+pub(super) fn format_layer<S, W>(format: LogFormat, writer: W, colours: bool) -> Box<dyn Layer<S> + Send + Sync>
 where
     S: Subscriber + for<'span> LookupSpan<'span>,
     W: for<'writer> MakeWriter<'writer> + Send + Sync + 'static,
@@ -118,7 +118,7 @@ mod tests {
     /// Logs one event with [`INJECTED_NAME`] in its fields and in its span's fields, and returns the output.
     fn log_output(format: LogFormat, colours: bool) -> String {
         let lines = CapturedLog::default();
-        let subscriber = tracing_subscriber::registry().with(filter("info").expect("a filter")).with(layer(
+        let subscriber = tracing_subscriber::registry().with(parse_filter("info").expect("a filter")).with(format_layer(
             format,
             lines.clone(),
             colours,

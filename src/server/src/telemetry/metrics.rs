@@ -125,7 +125,7 @@ fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<Number
     let gauge = metric.gauge.map(|gauge| gauge.value);
     let value = counter.or(gauge).or(metric.untyped.map(|untyped| untyped.value))?;
     Some(NumberDataPoint {
-        attributes: attributes(metric.label),
+        attributes: labels_to_attributes(metric.label),
         start_time_unix_nano: interval.start,
         time_unix_nano: interval.end,
         value: Some(number_data_point::Value::AsDouble(value)),
@@ -145,19 +145,19 @@ fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<His
     }
     bucket_counts.push(histogram.sample_count.saturating_sub(previous_count));
     Some(HistogramDataPoint {
-        attributes: attributes(metric.label),
+        attributes: labels_to_attributes(metric.label),
         start_time_unix_nano: interval.start,
         time_unix_nano: interval.end,
         count: histogram.sample_count,
         sum: Some(histogram.sample_sum),
         bucket_counts,
         explicit_bounds,
-        exemplars: histogram.bucket.iter().filter_map(|bucket| exemplar(bucket.exemplar.as_ref()?)).collect(),
+        exemplars: histogram.bucket.iter().filter_map(|bucket| convert_exemplar(bucket.exemplar.as_ref()?)).collect(),
         ..HistogramDataPoint::default()
     })
 }
 
-fn attributes(labels: Vec<prometheus::LabelPair>) -> Vec<KeyValue> {
+fn labels_to_attributes(labels: Vec<prometheus::LabelPair>) -> Vec<KeyValue> {
     let attribute = |label: prometheus::LabelPair| KeyValue {
         key: label.name,
         value: Some(AnyValue { value: Some(any_value::Value::StringValue(label.value)) }),
@@ -176,7 +176,7 @@ fn unit_of(name: &str) -> &'static str {
     }
 }
 
-fn exemplar(exemplar: &prometheus::Exemplar) -> Option<Exemplar> {
+fn convert_exemplar(exemplar: &prometheus::Exemplar) -> Option<Exemplar> {
     let trace_id = exemplar.label.iter().find(|label| label.name == "trace_id")?;
     let time = exemplar.timestamp?;
     Some(Exemplar {

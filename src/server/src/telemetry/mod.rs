@@ -103,7 +103,7 @@ pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryEr
 /// # Errors
 /// `directives` is not a valid log filter.
 pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
-    Ok(logs::filter(directives).map(drop)?)
+    Ok(logs::parse_filter(directives).map(drop)?)
 }
 
 /// Registers the metrics that every process reports, whatever its roles: memory, files, workers and telemetry export.
@@ -126,7 +126,7 @@ where
 {
     let otlp = Otlp::new(settings, export, roles, metrics)?;
     let settings = &settings.telemetry;
-    let stderr = logs::layer(settings.format, writer, colours);
+    let stderr = logs::format_layer(settings.format, writer, colours);
     // Each layer has its own filter, so the log level does not affect tracing.
     let (filter, handle) = logs::event_filter(&settings.log, |_| true)?;
     let (mut layers, mut log_filters): (Vec<BoxedLayer>, _) = (vec![stderr.with_filter(filter).boxed()], vec![handle]);
@@ -151,7 +151,7 @@ impl Telemetry {
         let levels = live.clone().follow("log level", live.get().telemetry.log.clone(), level, move |directives| {
             filters.iter().try_for_each(|handle| {
                 handle
-                    .reload(logs::filter(directives).map_err(|error| error.to_string())?)
+                    .reload(logs::parse_filter(directives).map_err(|error| error.to_string())?)
                     .map_err(|error| error.to_string())
             })
         });

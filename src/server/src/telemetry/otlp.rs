@@ -91,7 +91,7 @@ impl Otlp {
             )
         };
         let (traces, logs) =
-            (connect("traces", &export.traces, export.span_queue)?, connect("logs", &export.logs, export.log_queue)?);
+            (connect("traces", &export.traces, export.span_queue_size)?, connect("logs", &export.logs, export.log_queue_size)?);
         Ok(Some(Self {
             spans: traces
                 .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))

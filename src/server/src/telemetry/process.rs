@@ -38,16 +38,16 @@ impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let encoder = &mut encoder;
         let resident = read("/proc/self/status").and_then(|text| resident_bytes(&text));
-        gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
+        encode_gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
         let open = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
-        gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
+        encode_gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
         let limit = read("/proc/self/limits").and_then(|text| open_files_limit(&text));
-        gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
-        if let Some(stat) = read("/proc/self/stat").and_then(|text| stat(&text)) {
-            counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
+        encode_gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
+        if let Some(stat) = read("/proc/self/stat").and_then(|text| parse_stat(&text)) {
+            encode_counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
             let start_time =
                 read("/proc/stat").and_then(|text| boot_time(&text)).map(|start_time| start_time + stat.start_seconds);
-            gauge(
+            encode_gauge(
                 encoder,
                 "process_start_time_seconds",
                 "Start time of the process, in seconds since 1970.",
@@ -55,7 +55,7 @@ impl Collector for ProcessCollector {
             )?;
             let age =
                 read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
-            gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
+            encode_gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
         }
         self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))
     }
@@ -63,17 +63,17 @@ impl Collector for ProcessCollector {
 
 fn encode_runtime(encoder: &mut DescriptorEncoder<'_>, runtime: &RuntimeMetrics) -> fmt::Result {
     let workers = runtime.num_workers();
-    gauge(encoder, "tokio_workers", "Worker threads.", Some(workers as u64))?;
-    gauge(encoder, "tokio_tasks", "Live tasks.", Some(runtime.num_alive_tasks() as u64))?;
+    encode_gauge(encoder, "tokio_workers", "Worker threads.", Some(workers as u64))?;
+    encode_gauge(encoder, "tokio_tasks", "Live tasks.", Some(runtime.num_alive_tasks() as u64))?;
     let queue = runtime.global_queue_depth() as u64;
-    gauge(encoder, "tokio_global_queue_tasks", "Tasks in the runtime's global queue.", Some(queue))?;
+    encode_gauge(encoder, "tokio_global_queue_tasks", "Tasks in the runtime's global queue.", Some(queue))?;
     let parks: u64 = (0..workers).map(|worker| runtime.worker_park_count(worker)).sum();
-    counter(encoder, "tokio_parks", "Times that a worker went idle.", parks as f64)?;
+    encode_counter(encoder, "tokio_parks", "Times that a worker went idle.", parks as f64)?;
     let busy = (0..workers).map(|worker| runtime.worker_total_busy_duration(worker).as_secs_f64()).sum();
-    counter(encoder, "tokio_busy_seconds", "Time that all workers spent running tasks.", busy)
+    encode_counter(encoder, "tokio_busy_seconds", "Time that all workers spent running tasks.", busy)
 }
 
-fn gauge(
+fn encode_gauge(
     encoder: &mut DescriptorEncoder<'_>,
     name: &str,
     help: &str,
@@ -84,7 +84,7 @@ fn gauge(
     gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)
 }
 
-fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: f64) -> fmt::Result {
+fn encode_counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: f64) -> fmt::Result {
     let counter = ConstCounter::new(value);
     counter.encode(encoder.encode_descriptor(name, help, None, counter.metric_type())?)
 }
@@ -107,7 +107,7 @@ fn open_files_limit(limits: &str) -> Option<u64> {
 
 /// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the process name in
 /// parentheses, which may itself contain spaces and parentheses.
-fn stat(stat: &str) -> Option<Stat> {
+fn parse_stat(stat: &str) -> Option<Stat> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
     let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
@@ -144,9 +144,9 @@ mod tests {
         assert_eq!(open_files_limit(limits), Some(20_000));
         assert_eq!(open_files_limit("Max open files   unlimited   unlimited   files\n"), None);
         let stat_with_parentheses_in_name = "7 (a) R 1 (b) S 1 7 7 0 -1 0 9 0 0 0 150 50 0 0 20 0 4 0 1234 0 0";
-        assert_eq!(stat(stat_with_parentheses_in_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
+        assert_eq!(parse_stat(stat_with_parentheses_in_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
         assert_eq!(boot_time("cpu 1 2 3\nbtime 1700000000\n"), Some(1_700_000_000.0));
-        assert_eq!(stat(""), None);
+        assert_eq!(parse_stat(""), None);
     }
 
     #[cfg(target_os = "linux")]

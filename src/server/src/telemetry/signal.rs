@@ -16,12 +16,12 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use vesta_telemetry::{Queue, QueueLevel};
 
-static SPANS: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
-static LOGS: Queue =
+static SPAN_QUEUE: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
+static LOG_QUEUE: Queue =
     Queue::new("telemetry_logs", "Log records waiting for export. When full, further records are dropped.");
 
 /// The metrics of the span and log export queues.
-pub static QUEUES: [&Queue; 2] = [&SPANS, &LOGS];
+pub static QUEUES: [&Queue; 2] = [&SPAN_QUEUE, &LOG_QUEUE];
 
 /// The export counters. They are global because telemetry, like logging, is process-wide.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
@@ -82,7 +82,7 @@ impl Signal {
             name,
             receiver: receiver.into(),
             limit,
-            queue: if name == "traces" { &SPANS } else { &LOGS },
+            queue: if name == "traces" { &SPAN_QUEUE } else { &LOG_QUEUE },
             queued: AtomicUsize::new(0),
             is_failing: AtomicBool::new(false),
             exported: metrics.exported.get_or_create_owned(&SignalLabel { signal: name }),
@@ -236,7 +236,7 @@ mod tests {
     fn collector_outage_and_recovery_are_each_logged_once() {
         let signal = Signal::new("logs", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
         let lines = CapturedLog::default();
-        let layer = logs::layer(LogFormat::Human, lines.clone(), false);
+        let layer = logs::format_layer(LogFormat::Human, lines.clone(), false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
             signal.record_outcome(1, None::<&str>);
             signal.record_outcome(2, Some("refused"));

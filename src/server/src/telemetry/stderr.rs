@@ -13,7 +13,7 @@ use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
 
 /// The maximum number of queued lines (P7). Further lines are dropped and counted.
-const LINES_MAX: usize = 8_192;
+const QUEUED_LINES_MAX: usize = 8_192;
 
 /// Returns the log writer, and a guard that flushes the remaining lines within about a second when it is dropped.
 pub(super) fn writer(dropped: Counter) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
@@ -29,7 +29,7 @@ struct Queue {
 
 impl Queue {
     fn new(destination: impl Write + Send + 'static, dropped: Counter) -> (Self, WorkerGuard) {
-        let builder = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).thread_name("stderr");
+        let builder = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX).thread_name("stderr");
         let (lines, guard) = builder.lossy(true).finish(destination);
         (Self { lines, dropped }, guard)
     }
@@ -59,9 +59,9 @@ mod tests {
         const LINE: &[u8] = &[b'.'; 100];
         let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
         let (mut queue, guard) = Queue::new(writer, dropped.clone());
-        (0..4 * LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
+        (0..4 * QUEUED_LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
         assert!(dropped.get() > 0);
-        let mut written_bytes = vec![0; (4 * LINES_MAX - dropped.get() as usize) * LINE.len()];
+        let mut written_bytes = vec![0; (4 * QUEUED_LINES_MAX - dropped.get() as usize) * LINE.len()];
         reader.read_exact(&mut written_bytes).expect("the lines that were not dropped are written");
         drop((queue, guard));
         assert_eq!(reader.read(&mut written_bytes).expect("end of file"), 0);
