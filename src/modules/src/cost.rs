@@ -53,7 +53,7 @@ fn expensive_shapes() -> impl Strategy<Value = StanzaShape> {
     )
 }
 
-fn stanzas(StanzaShape { attributes, children }: &StanzaShape) -> [String; 7] {
+fn stanzas_with_shape(StanzaShape { attributes, children }: &StanzaShape) -> [String; 7] {
     let message = |to: &str, kind: &str| {
         format!("<message to='{to}' type='{kind}' {attributes}><body>.</body>{children}</message>")
     };
@@ -115,7 +115,7 @@ proptest! {
 
     #[test]
     fn memory_and_output_are_proportional_to_the_stanza(shape in expensive_shapes()) {
-        let (world, stanzas) = (world(""), stanzas(&shape));
+        let (world, stanzas) = (world(""), stanzas_with_shape(&shape));
         let (actors, size) = (set_up(&world), (shape.attributes.len() + shape.children.len()) as u64);
         for stanza in &stanzas {
             let written = check_cost(&world, &actors, size, &stanza[..50], || actors[0].sends(stanza));

@@ -7,10 +7,10 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, escape_into, ns};
 
 /// The maximum number of items in one page.
-const ITEMS_MAX: usize = 2_000;
+const PAGE_ITEMS_MAX: usize = 2_000;
 /// The maximum total size of a page's items. With the `<set/>`, it stays within the 1 MiB that `vesta-client` accepts. A page always has at
 /// least one item.
-const BYTES_MAX: u64 = 1000 * 1024;
+const PAGE_BYTES_MAX: u64 = 1000 * 1024;
 /// The estimated size of one item's XML markup.
 const ITEM_OVERHEAD_BYTES: u64 = 128;
 
@@ -29,7 +29,7 @@ pub(crate) fn select_page<T>(
     describe: impl Fn(&T) -> (&str, u64),
 ) -> Result<(Range<usize>, Option<Element>), StanzaError> {
     let request = query.child(ns::RSM, "set").map(Request::parse).transpose()?;
-    let max = request.as_ref().and_then(|it| it.max).map_or(ITEMS_MAX, |max| ITEMS_MAX.min(max as usize));
+    let max = request.as_ref().and_then(|it| it.max).map_or(PAGE_ITEMS_MAX, |max| PAGE_ITEMS_MAX.min(max as usize));
     let find = |id: &str| all.iter().position(|item| describe(item).0 == id).ok_or(Condition::ItemNotFound);
     let count_fitting = |items: &mut dyn Iterator<Item = &T>| {
         let mut bytes = 0;
@@ -38,7 +38,7 @@ pub(crate) fn select_page<T>(
             .take_while(|item| {
                 let (is_first, (id, rest)) = (bytes == 0, describe(item));
                 bytes += ITEM_OVERHEAD_BYTES + escaped_size([id]) + rest;
-                is_first || bytes <= BYTES_MAX
+                is_first || bytes <= PAGE_BYTES_MAX
             })
             .count()
     };

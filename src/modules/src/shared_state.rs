@@ -24,7 +24,7 @@ use crate::entity::{address, parse_stored_xml};
 
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
-const KEY: &str = "value";
+const VALUE_KEY: &str = "value";
 
 /// The module that serves shared values and leases to connection managers.
 pub struct SharedState;
@@ -60,11 +60,11 @@ impl Service for SharedState {
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         context.wait_for_fence().await?;
         let current =
-            context.store().data(&context.account.jid, KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
+            context.store().data(&context.account.jid, VALUE_KEY).await?.map(|it| parse_stored_xml(&it)).transpose()?;
         match (request.name(), request.text()) {
             ("get", _) => return Ok(current),
             ("put", text) if text.is_empty() => context.remove_entity().await?,
-            ("put", text) => put(context, &Element::new(NAMESPACE, "value").with_text(text)).await?,
+            ("put", text) => store_value(context, &Element::new(NAMESPACE, "value").with_text(text)).await?,
             ("lease", _) => return acquire_lease(context, request, current).await,
             _ => return Err(Condition::BadRequest.into()),
         }
@@ -76,9 +76,9 @@ impl Service for SharedState {
     }
 }
 
-async fn put(context: &mut Context<'_>, value: &Element) -> Result<(), StoreError> {
+async fn store_value(context: &mut Context<'_>, value: &Element) -> Result<(), StoreError> {
     context.create_entity().await?;
-    context.write(vec![Change::DataPut { key: KEY.into(), value: value.to_bytes("") }]).await
+    context.write(vec![Change::DataPut { key: VALUE_KEY.into(), value: value.to_bytes("") }]).await
 }
 
 async fn acquire_lease(context: &mut Context<'_>, request: &Element, current: Option<Element>) -> IqAnswer {
@@ -89,7 +89,7 @@ async fn acquire_lease(context: &mut Context<'_>, request: &Element, current: Op
         return Ok(None);
     }
     let until = now.saturating_add(seconds).to_string();
-    put(context, &Element::new(NAMESPACE, "lease").with("holder", holder).with("until", until)).await?;
+    store_value(context, &Element::new(NAMESPACE, "lease").with("holder", holder).with("until", until)).await?;
     Ok(Some(Element::new(NAMESPACE, "granted")))
 }
 
@@ -97,24 +97,24 @@ async fn acquire_lease(context: &mut Context<'_>, request: &Element, current: Op
 mod tests {
     use crate::transcript::{assert_iq_response, call_service, online_users, world};
 
-    const ENTITY: &str = "key@shared-state.example.com";
+    const ENTITY_JID: &str = "key@shared-state.example.com";
 
     #[test]
     fn value_is_stored_and_removed_and_no_client_can_read_it() {
         let world = world("");
-        call_service(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'>secret</put>");
-        assert!(call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
+        call_service(&world, ENTITY_JID, "<put xmlns='urn:vesta:shared-state'>secret</put>");
+        assert!(call_service(&world, ENTITY_JID, "<get xmlns='urn:vesta:shared-state'/>").contains(">secret<"));
         let [romeo] = online_users(&world, ["romeo"]);
         world.forget_received();
         assert_iq_response(
             &romeo,
             "get",
-            ENTITY,
+            ENTITY_JID,
             "<get xmlns='urn:vesta:shared-state'/>",
             "service-unavailable !secret",
         );
-        call_service(&world, ENTITY, "<put xmlns='urn:vesta:shared-state'/>");
-        assert!(!call_service(&world, ENTITY, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
+        call_service(&world, ENTITY_JID, "<put xmlns='urn:vesta:shared-state'/>");
+        assert!(!call_service(&world, ENTITY_JID, "<get xmlns='urn:vesta:shared-state'/>").contains("secret"));
     }
 
     #[test]
@@ -122,7 +122,7 @@ mod tests {
         let world = world("");
         let acquires = |holder| {
             let request = format!("<lease xmlns='urn:vesta:shared-state' holder='{holder}' seconds='60'/>");
-            call_service(&world, ENTITY, &request).contains("granted")
+            call_service(&world, ENTITY_JID, &request).contains("granted")
         };
         assert_eq!([acquires("a"), acquires("b"), acquires("a")], [true, false, true]);
         world.advance(61_000);

@@ -10,7 +10,7 @@ pub use crate::xep0060_pubsub::Item;
 pub use crate::xep0060_pubsub::stored::{WholeNode, read_nodes};
 use crate::xep0060_pubsub::{Limits, Profile, stored as nodes};
 use crate::xep0163_pep::Conversions;
-use crate::xep0402_bookmarks::{LEGACY, NATIVE};
+use crate::xep0402_bookmarks::{LEGACY_NODE, NATIVE_NODE};
 use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard, xep0191_blocking};
 
 /// The key of the `<vCard/>`.
@@ -46,12 +46,12 @@ pub fn personal_nodes(
     let mut conversions = Conversions::default();
     crate::xep0402_bookmarks::add_conversions(&mut conversions);
     let items = |name: &str| nodes.iter().find(|node| node.name == name).map_or(&[][..], |node| &node.items);
-    let in_pep = items(LEGACY).last().and_then(|item| item.payload.clone());
+    let in_pep = items(LEGACY_NODE).last().and_then(|item| item.payload.clone());
     let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
-    let (source, has_legacy) = (in_pep.as_ref().or(private).filter(|_| items(NATIVE).is_empty()), in_pep.is_some());
+    let (source, has_legacy) = (in_pep.as_ref().or(private).filter(|_| items(NATIVE_NODE).is_empty()), in_pep.is_some());
     let created = nodes.iter().map(|node| node.created).max().unwrap_or_default();
     let publications = conversions.imports.iter().flat_map(|import| source.map(import.convert).unwrap_or_default());
-    for publication in publications.filter(|it| it.node != LEGACY || !has_legacy) {
+    for publication in publications.filter(|it| it.node != LEGACY_NODE || !has_legacy) {
         if nodes.iter().all(|node| node.name != publication.node) {
             nodes.push(WholeNode::new(publication.node, account.clone(), created));
         }

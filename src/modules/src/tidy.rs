@@ -76,11 +76,11 @@ fn xep_table_in_manual_is_up_to_date() {
 
 #[test]
 fn doap_xml_is_up_to_date() {
-    assert_up_to_date("doap.xml", &doap(&supported()));
+    assert_up_to_date("doap.xml", &render_doap(&supported()));
 }
 
 fn assert_up_to_date(file: &str, expected: &str) {
-    let path = root().join(file);
+    let path = repository_root().join(file);
     if std::env::var_os("VESTA_UPDATE").is_some() {
         std::fs::write(&path, expected).expect("the generated file is writable");
     }
@@ -102,7 +102,7 @@ fn xep_table(specs: &[Spec]) -> String {
 }
 
 /// Renders the DOAP (Description of a Project) file, with the XMPP community's extensions.
-fn doap(specs: &[Spec]) -> String {
+fn render_doap(specs: &[Spec]) -> String {
     let mut doap = String::from(DOAP_HEAD);
     for spec in specs {
         let Spec { number, version, since, note, .. } = spec;
@@ -144,7 +144,7 @@ fn status_name(status: Status) -> &'static str {
 }
 
 /// The repository's root.
-fn root() -> PathBuf {
+fn repository_root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 

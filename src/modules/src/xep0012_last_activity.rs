@@ -190,11 +190,11 @@ mod tests {
         World::new(vec![Arc::new(LastActivity::new(&Config::default(), Timestamp(0)))])
     }
 
-    fn get(to: &str) -> String {
+    fn query_iq(to: &str) -> String {
         format!("<iq type='get' id='last1' to='{to}'>{QUERY}</iq>")
     }
 
-    fn result(from: &str, query: &str) -> String {
+    fn result_iq(from: &str, query: &str) -> String {
         format!("<iq type='result' id='last1' from='{from}'>{query}</iq>")
     }
 
@@ -204,8 +204,8 @@ mod tests {
         let world = world();
         let romeo = world.online("romeo@example.net/orchard");
         world.advance(123_456_000);
-        romeo.sends(&get("example.com"));
-        romeo.receives(&result("example.com", "<query xmlns='jabber:iq:last' seconds='123456'/>"));
+        romeo.sends(&query_iq("example.com"));
+        romeo.receives(&result_iq("example.com", "<query xmlns='jabber:iq:last' seconds='123456'/>"));
     }
 
     /// §3: a contact gets the time since the account was last online, and its last status text.
@@ -219,14 +219,14 @@ mod tests {
 
         juliet.sends("<presence type='unavailable'><status>Heading Home</status></presence>");
         world.forget_received();
-        romeo.sends(&get("juliet@example.com"));
-        romeo.receives(&result("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='0'/>"));
+        romeo.sends(&query_iq("juliet@example.com"));
+        romeo.receives(&result_iq("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='0'/>"));
 
         phone.sends("<presence type='unavailable'><status>Good night</status></presence>");
         world.forget_received();
         world.advance(903_999);
-        romeo.sends(&get("juliet@example.com"));
-        romeo.receives(&result("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='903'>Good night</query>"));
+        romeo.sends(&query_iq("juliet@example.com"));
+        romeo.receives(&result_iq("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='903'>Good night</query>"));
     }
 
     /// §3: a lost connection counts as a logout without status text.
@@ -237,8 +237,8 @@ mod tests {
         juliet.disconnects();
         world.advance(60_000);
         let juliet = world.connect("juliet@example.com/balcony");
-        juliet.sends(&get("juliet@example.com"));
-        juliet.receives(&result("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='60'/>"));
+        juliet.sends(&query_iq("juliet@example.com"));
+        juliet.receives(&result_iq("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='60'/>"));
     }
 
     /// A removed account's sessions end after the removal, so there is no account to record anything for.
@@ -258,7 +258,7 @@ mod tests {
         let romeo = world.online("romeo@example.net/orchard");
         world.online("juliet@example.com/balcony").disconnects();
         for to in ["juliet@example.com", "nobody@example.com"] {
-            romeo.sends(&get(to));
+            romeo.sends(&query_iq(to));
             romeo.receives(&iq_error(&format!("id='last1' from='{to}'"), QUERY, "cancel", "service-unavailable"));
         }
     }
@@ -267,7 +267,7 @@ mod tests {
     fn account_that_was_never_online_has_no_last_activity() {
         let world = world();
         let juliet = world.connect("juliet@example.com/balcony");
-        juliet.sends(&get("juliet@example.com"));
+        juliet.sends(&query_iq("juliet@example.com"));
         juliet.receives(&iq_error("id='last1' from='juliet@example.com'", QUERY, "cancel", "item-not-found"));
     }
 

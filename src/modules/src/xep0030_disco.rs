@@ -27,7 +27,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The XEP table's entry for XEP-0128, which adds data forms to identities and features.
-const EXTENSIONS: Spec = Spec {
+const EXTENSIONS_SPEC: Spec = Spec {
     number: 128,
     title: "Service Discovery Extensions",
     version: "1.0.1",
@@ -51,7 +51,7 @@ impl Module for ServiceDiscovery {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, EXTENSIONS]
+        &[SPEC, EXTENSIONS_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -182,9 +182,9 @@ mod tests {
     use super::*;
     use crate::transcript::iq_error;
 
-    const INFO: &str = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
-    const ITEMS: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
-    const ACCOUNT: &str = "<query xmlns='http://jabber.org/protocol/disco#info'>\
+    const INFO_QUERY: &str = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+    const ITEMS_QUERY: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
+    const ACCOUNT_INFO: &str = "<query xmlns='http://jabber.org/protocol/disco#info'>\
          <identity category='account' type='registered'/>\
          <feature var='http://jabber.org/protocol/disco#info'/>\
          <feature var='http://jabber.org/protocol/disco#items'/></query>";
@@ -193,11 +193,11 @@ mod tests {
         World::new(vec![Arc::new(ServiceDiscovery)])
     }
 
-    fn get(to: &str, payload: &str) -> String {
+    fn query_iq(to: &str, payload: &str) -> String {
         format!("<iq type='get' id='d1' to='{to}'>{payload}</iq>")
     }
 
-    fn result(from: &str, payload: &str) -> String {
+    fn result_iq(from: &str, payload: &str) -> String {
         format!("<iq type='result' id='d1' from='{from}'>{payload}</iq>")
     }
 
@@ -206,8 +206,8 @@ mod tests {
     fn server_reports_its_identity_and_features() {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(crate::xep0202_time::Time)]);
         let romeo = world.online("romeo@example.net/orchard");
-        romeo.sends(&get("example.com", INFO));
-        romeo.receives(&result(
+        romeo.sends(&query_iq("example.com", INFO_QUERY));
+        romeo.receives(&result_iq(
             "example.com",
             "<query xmlns='http://jabber.org/protocol/disco#info'>\
              <identity category='server' type='im' name='Vesta'/>\
@@ -215,8 +215,8 @@ mod tests {
              <feature var='http://jabber.org/protocol/disco#items'/>\
              <feature var='urn:xmpp:time'/></query>",
         ));
-        romeo.sends(&get("example.com", ITEMS));
-        romeo.receives(&result("example.com", ITEMS));
+        romeo.sends(&query_iq("example.com", ITEMS_QUERY));
+        romeo.receives(&result_iq("example.com", ITEMS_QUERY));
     }
 
     /// §7: a query for a node that does not exist.
@@ -226,7 +226,7 @@ mod tests {
         let romeo = world.online("romeo@example.net/orchard");
         for namespace in ["http://jabber.org/protocol/disco#info", "http://jabber.org/protocol/disco#items"] {
             let payload = format!("<query xmlns='{namespace}' node='rooms'/>");
-            romeo.sends(&get("example.com", &payload));
+            romeo.sends(&query_iq("example.com", &payload));
             romeo.receives(&iq_error("id='d1' from='example.com'", &payload, "cancel", "item-not-found"));
         }
     }
@@ -237,10 +237,10 @@ mod tests {
         let world = world();
         let juliet = world.online("juliet@example.com/balcony");
         world.connect("juliet@example.com/without-presence");
-        juliet.sends(&get("juliet@example.com", INFO));
-        juliet.receives(&result("juliet@example.com", ACCOUNT));
-        juliet.sends(&get("juliet@example.com", ITEMS));
-        juliet.receives(&result(
+        juliet.sends(&query_iq("juliet@example.com", INFO_QUERY));
+        juliet.receives(&result_iq("juliet@example.com", ACCOUNT_INFO));
+        juliet.sends(&query_iq("juliet@example.com", ITEMS_QUERY));
+        juliet.receives(&result_iq(
             "juliet@example.com",
             "<query xmlns='http://jabber.org/protocol/disco#items'><item jid='juliet@example.com/balcony'/></query>",
         ));
@@ -252,10 +252,10 @@ mod tests {
         let world = world();
         world.befriend("romeo@example.net", "juliet@example.com");
         let romeo = world.online("romeo@example.net/orchard");
-        romeo.sends(&get("juliet@example.com", INFO));
-        romeo.receives(&result("juliet@example.com", ACCOUNT));
-        romeo.sends(&get("juliet@example.com", ITEMS));
-        romeo.receives(&result("juliet@example.com", ITEMS));
+        romeo.sends(&query_iq("juliet@example.com", INFO_QUERY));
+        romeo.receives(&result_iq("juliet@example.com", ACCOUNT_INFO));
+        romeo.sends(&query_iq("juliet@example.com", ITEMS_QUERY));
+        romeo.receives(&result_iq("juliet@example.com", ITEMS_QUERY));
     }
 
     /// Threat T31: every query from a stranger is answered as if the account did not exist.
@@ -265,12 +265,12 @@ mod tests {
         let romeo = world.online("romeo@example.net/orchard");
         world.online("juliet@example.com/balcony");
         for to in ["juliet@example.com", "nobody@example.com"] {
-            romeo.sends(&get(to, ITEMS));
-            romeo.receives(&result(to, ITEMS));
+            romeo.sends(&query_iq(to, ITEMS_QUERY));
+            romeo.receives(&result_iq(to, ITEMS_QUERY));
         }
-        for payload in [INFO, "<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>"] {
+        for payload in [INFO_QUERY, "<query xmlns='http://jabber.org/protocol/disco#info' node='n'/>"] {
             for to in ["juliet@example.com", "nobody@example.com"] {
-                romeo.sends(&get(to, payload));
+                romeo.sends(&query_iq(to, payload));
                 romeo.receives(&iq_error(&format!("id='d1' from='{to}'"), payload, "cancel", "service-unavailable"));
             }
         }

@@ -106,7 +106,7 @@ impl PrivateStorage {
 
     async fn set(&self, context: &mut Context<'_>, submitted: Private) -> IqAnswer {
         if submitted.elements.len() > self.config.elements_max {
-            return Err(too_large());
+            return Err(too_large_error());
         }
         let (mut stored, provider) = (load(context).await?, self.provider_for(&submitted));
         let provided = submitted
@@ -138,13 +138,13 @@ impl PrivateStorage {
         }
         let value = stored.to_element().to_bytes(ns::CLIENT);
         if stored.elements.len() > self.config.elements_max || value.len() > self.config.bytes_max {
-            return Err(too_large());
+            return Err(too_large_error());
         }
         Ok(Change::DataPut { key: KEY.into(), value })
     }
 }
 
-fn too_large() -> StanzaError {
+fn too_large_error() -> StanzaError {
     StanzaError::new(Condition::PolicyViolation).with_text("The private storage would be too large.")
 }
 

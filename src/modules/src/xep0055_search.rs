@@ -127,7 +127,7 @@ impl Hook<Signal> for UserSearch {
     }
 }
 
-async fn load(context: &mut Context<'_>) -> Result<Directory, StoreError> {
+async fn load_directory(context: &mut Context<'_>) -> Result<Directory, StoreError> {
     if let Some(directory) = context.account.take_cached() {
         return Ok(directory);
     }
@@ -186,7 +186,7 @@ impl UserSearch {
             (0..FIELDS.len()).all(in_field)
                 && (name.contains(&any_field_term) || values.iter().any(|value| value.contains(&any_field_term)))
         };
-        let (directory, empty_values) = (load(context).await?, SearchableValues::default());
+        let (directory, empty_values) = (load_directory(context).await?, SearchableValues::default());
         let (mut found, mut after) = (Vec::new(), None);
         while found.len() < self.0.results_max {
             let page = context.store().accounts(&context.host.domain, after.as_ref(), 1_000).await?;
@@ -205,10 +205,10 @@ impl UserSearch {
         let (range, set) = paging::select_page(query, &found, |(account, values)| {
             (account.as_str(), 256 + paging::escaped_size(values.iter().map(String::as_str)))
         })?;
-        Ok(results(&found[range], form.is_some()).with_children(set))
+        Ok(results_element(&found[range], form.is_some()).with_children(set))
     }
 
-    async fn answer(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
+    async fn answer_iq(&self, context: &mut Context<'_>, stanza: &Envelope) -> Result<Element, Refusal> {
         let payload = stanza
             .payload_element()
             .ok()
@@ -233,7 +233,7 @@ impl UserSearch {
     }
 }
 
-fn results(found: &[(BareJid, SearchableValues)], as_form: bool) -> Element {
+fn results_element(found: &[(BareJid, SearchableValues)], as_form: bool) -> Element {
     if !as_form {
         let item = |(account, values): &(BareJid, SearchableValues)| {
             let fields = FIELDS[..4]
@@ -259,7 +259,7 @@ fn results(found: &[(BareJid, SearchableValues)], as_form: bool) -> Element {
 impl Service for UserSearch {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
-            let outcome = self.answer(context, &stanza).await;
+            let outcome = self.answer_iq(context, &stanza).await;
             respond(context, &stanza, outcome.map(Some));
         }
     }

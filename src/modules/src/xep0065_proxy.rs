@@ -54,7 +54,7 @@ struct Pairing {
     first_connect: Element,
     has_second_party: bool,
     is_active: bool,
-    expires_ms: u64,
+    expires_at_ms: u64,
 }
 
 /// The SOCKS5 bytestreams proxy module.
@@ -73,7 +73,7 @@ impl Proxy {
         self.pairings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn answer(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
+    fn answer_iq(&self, context: &Context<'_>, stanza: &Envelope) -> IqAnswer {
         let query = stanza
             .payload_element()
             .ok()
@@ -155,7 +155,7 @@ impl Service for Proxy {
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         if stanza.kind.may_be_answered() && !matches!(stanza.kind, StanzaType::Presence(_)) {
-            respond(context, &stanza, self.answer(context, &stanza).map_err(Into::into));
+            respond(context, &stanza, self.answer_iq(context, &stanza).map_err(Into::into));
         }
     }
 
@@ -166,8 +166,8 @@ impl Service for Proxy {
     async fn call(&self, context: &mut Context<'_>, request: &Element) -> IqAnswer {
         let (stream, now, mut pairings) =
             (context.account.jid.local().ok_or(Condition::BadRequest)?, context.now().0, self.pairings());
-        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.expires_ms <= now) {
-            pairings.retain(|_, it| it.expires_ms > now);
+        if pairings.len() >= PAIRINGS_MAX || pairings.get(stream).is_some_and(|it| it.expires_at_ms <= now) {
+            pairings.retain(|_, it| it.expires_at_ms > now);
         }
         let is_full = pairings.len() >= PAIRINGS_MAX;
         match (request.name(), pairings.get_mut(stream)) {
@@ -179,7 +179,7 @@ impl Service for Proxy {
                         first_connect: request.clone(),
                         has_second_party: false,
                         is_active: false,
-                        expires_ms: now + PAIRING_TIMEOUT_MS,
+                        expires_at_ms: now + PAIRING_TIMEOUT_MS,
                     },
                 );
                 Ok(None)

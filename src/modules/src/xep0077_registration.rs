@@ -125,7 +125,7 @@ impl IqHandler for OwnAccountHandler {
         }
         let submitted = Register::parse(&request.payload()?)?;
         match submitted.remove {
-            true if self.0.enabled => remove(context).await,
+            true if self.0.enabled => remove_own_account(context).await,
             false if self.0.password_change => change_password(context, submitted).await,
             _ => Err(StanzaError::new(Condition::NotAllowed)
                 .with_text("On this server, only an administrator can make this change.")),
@@ -141,7 +141,7 @@ fn is_from_own_session(context: &Context<'_>, request: &IqRequest<'_>) -> bool {
         && request.stanza.to.as_ref().is_none_or(|to| to.domain() == account.domain())
 }
 
-async fn remove(context: &mut Context<'_>) -> IqAnswer {
+async fn remove_own_account(context: &mut Context<'_>) -> IqAnswer {
     context.remove_account().await?;
     tracing::info!(account = %context.account.jid, "account removed by its owner");
     Ok(None)
@@ -186,11 +186,11 @@ mod tests {
         format!("<query xmlns='jabber:iq:register'>{fields}</query>")
     }
 
-    fn set(fields: &str) -> String {
+    fn set_iq(fields: &str) -> String {
         format!("<iq type='set' id='reg2' to='example.com'>{}</iq>", query(fields))
     }
 
-    fn text(stanza: &Envelope) -> String {
+    fn to_xml(stanza: &Envelope) -> String {
         let mut out = Vec::new();
         stanza.write(&mut out, None);
         String::from_utf8(out).expect("UTF-8")
@@ -201,14 +201,14 @@ mod tests {
     fn account_is_registered_before_authentication() {
         let world = world(true);
         let fields_request = format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query(""));
-        let answer = text(&world.register("example.com", "example.com", &fields_request));
+        let answer = to_xml(&world.register("example.com", "example.com", &fields_request));
         assert!(answer.contains("<username/><password/></query>"), "{answer}");
 
-        let bill = set("<username>bill</username><password>Calliope</password>");
+        let bill = set_iq("<username>bill</username><password>Calliope</password>");
         let created = world.register("bill@example.com", "example.com", &bill);
         assert_eq!(created.kind, StanzaType::Iq(IqType::Result));
         let again = world.register("bill@example.com", "example.com", &bill);
-        assert!(text(&again).contains("<conflict "), "{}", text(&again));
+        assert!(to_xml(&again).contains("<conflict "), "{}", to_xml(&again));
     }
 
     /// §3.1: a missing required field is `not-acceptable`.
@@ -221,7 +221,7 @@ mod tests {
             ("example.com", "<password>Calliope</password>", "<not-acceptable "),
             ("bill@example.com", "<remove/>", "<not-authorized "),
         ] {
-            let answer = text(&world.register(account, "example.com", &set(fields)));
+            let answer = to_xml(&world.register(account, "example.com", &set_iq(fields)));
             assert!(answer.contains(condition), "{fields}: {answer}");
         }
     }
@@ -251,7 +251,7 @@ mod tests {
         let juliet = world.online("juliet@example.com/balcony");
         let phone = world.online("juliet@example.com/phone");
         world.forget_received();
-        juliet.sends(&set("<username>Juliet</username><password>nurse</password>"));
+        juliet.sends(&set_iq("<username>Juliet</username><password>nurse</password>"));
         assert!(phone.closed_with().is_some() && juliet.closed_with().is_none());
         let answers = std::iter::from_fn(|| juliet.takes());
         assert!(answers.into_iter().any(|it| it.kind == StanzaType::Iq(IqType::Result)));
@@ -265,11 +265,11 @@ mod tests {
         world.account("romeo@example.com");
         for name in ["romeo", "nobody"] {
             let fields = format!("<username>{name}</username><password>x</password>");
-            juliet.sends(&set(&fields));
+            juliet.sends(&set_iq(&fields));
             juliet.receives(&iq_error("id='reg2' from='example.com'", &query(&fields), "auth", "forbidden"));
         }
         let fields = "<password>x</password>";
-        juliet.sends(&set(fields));
+        juliet.sends(&set_iq(fields));
         juliet.receives(&iq_error("id='reg2' from='example.com'", &query(fields), "modify", "bad-request"));
     }
 
@@ -278,7 +278,7 @@ mod tests {
     fn users_of_other_hosts_are_refused() {
         let world = world(true);
         let romeo = world.online("romeo@example.net/orchard");
-        romeo.sends(&set("<remove/>"));
+        romeo.sends(&set_iq("<remove/>"));
         romeo.receives(&iq_error("id='reg2' from='example.com'", &query("<remove/>"), "cancel", "not-allowed"));
         assert!(romeo.session().is_some());
     }
@@ -289,11 +289,11 @@ mod tests {
         let world = world(true);
         let juliet = world.online("juliet@example.com/balcony");
         // §3.2: `<remove/>` must be the only child. A client that sends more may have meant something else.
-        juliet.sends(&set("<remove/><username>juliet</username>"));
+        juliet.sends(&set_iq("<remove/><username>juliet</username>"));
         assert!(juliet.closed_with().is_none());
-        juliet.sends(&set("<remove/>"));
+        juliet.sends(&set_iq("<remove/>"));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
-        let bill = set("<username>juliet</username><password>Calliope</password>");
+        let bill = set_iq("<username>juliet</username><password>Calliope</password>");
         let created = world.register("juliet@example.com", "example.com", &bill);
         assert_eq!(created.kind, StanzaType::Iq(IqType::Result), "the name is free again");
     }

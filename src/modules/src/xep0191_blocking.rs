@@ -42,7 +42,7 @@ pub const SPEC: Spec = Spec {
 const NAMESPACE: &str = "urn:xmpp:blocking";
 /// The list's key in the store. Its value has one prepared JID per line.
 pub(crate) const KEY: &str = "blocklist";
-const BYTES_MAX: usize = 256 * 1024;
+const LIST_BYTES_MAX: usize = 256 * 1024;
 /// Set once a session has requested the list, and therefore gets pushes (§3.3).
 const LIST_REQUESTED: Slot = Slot(191);
 
@@ -186,7 +186,7 @@ impl Blocking {
     async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
         let value: String = list.0.iter().flat_map(|jid| [jid, "\n"]).collect();
         // A list that exceeds the limit, because the limit was lowered, can still be shortened.
-        if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > BYTES_MAX) {
+        if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > LIST_BYTES_MAX) {
             let text = format!("The block list is limited to {} addresses and 256 KiB.", self.0.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
@@ -242,13 +242,13 @@ mod tests {
         [JULIET, TYBALT].map(|account| world.online(&format!("{account}/pc")))
     }
 
-    fn set(actor: &Actor<'_>, command: &str, jids: &[&str]) {
+    fn send_list_change(actor: &Actor<'_>, command: &str, jids: &[&str]) {
         let items: String = jids.iter().map(|jid| format!("<item jid='{jid}'/>")).collect();
         actor.sends(&format!("<iq type='set' id='b'><{command} xmlns='{NAMESPACE}'>{items}</{command}></iq>"));
     }
 
     fn block(world: &World, actor: &Actor<'_>, jid: &str) {
-        set(actor, "block", &[jid]);
+        send_list_change(actor, "block", &[jid]);
         world.forget_received();
     }
 
@@ -259,17 +259,17 @@ mod tests {
         let request = format!("<iq type='get' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>");
         desktop.sends(&request);
         assert_receives(&desktop, &["result <blocklist"]);
-        set(&phone, "block", &["Tybalt@Example.NET", "spam.example"]);
+        send_list_change(&phone, "block", &["Tybalt@Example.NET", "spam.example"]);
         assert_receives(&phone, &["result"]);
         assert_receives(&desktop, &["'set' <block 'tybalt@example.net' 'spam.example'"]);
-        set(&phone, "unblock", &["spam.example"]);
+        send_list_change(&phone, "unblock", &["spam.example"]);
         assert_receives(&desktop, &["'set' <unblock 'spam.example'"]);
         world.forget_caches();
         desktop.sends(&request);
         desktop.receives(&format!(
             "<iq type='result' id='g'><blocklist xmlns='{NAMESPACE}'><item jid='{TYBALT}'/></blocklist></iq>"
         ));
-        set(&desktop, "unblock", &[]);
+        send_list_change(&desktop, "unblock", &[]);
         world.forget_received();
         desktop.sends(&request);
         desktop.receives(&format!("<iq type='result' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>"));
@@ -284,7 +284,7 @@ mod tests {
             (&[TYBALT, "@"], "jid-malformed"),
             (&[TYBALT, "a", "b", "c"], "policy-violation"),
         ] {
-            set(&juliet, "block", jids);
+            send_list_change(&juliet, "block", jids);
             assert_receives(&juliet, &[condition]);
         }
         send_chat(&tybalt, JULIET);
@@ -325,7 +325,7 @@ mod tests {
         let world = world();
         world.befriend(JULIET, TYBALT);
         let [juliet, tybalt] = log_in_both(&world);
-        set(&juliet, "block", &[TYBALT]);
+        send_list_change(&juliet, "block", &[TYBALT]);
         assert_receives(&tybalt, &["unavailable juliet@example.com/pc"]);
         assert_receives(&juliet, &["unavailable from='tybalt", "result"]);
 
@@ -340,7 +340,7 @@ mod tests {
         assert!([tybalt, probing].iter().flat_map(received).all(|it| !it.contains("juliet")));
         assert!(received(&juliet).iter().all(|it| !it.contains("tybalt")));
 
-        set(&juliet, "unblock", &[TYBALT]);
+        send_list_change(&juliet, "unblock", &[TYBALT]);
         assert_receives(&tybalt, &["juliet@example.com/pc away"]);
         assert!(received(&juliet).iter().any(|it| it.contains("dnd")));
     }
@@ -369,7 +369,7 @@ mod tests {
         send_chat(&tybalt, JULIET);
         assert_receives(&tybalt, &["service-unavailable"]);
         let juliet = world.connect(&format!("{JULIET}/pc"));
-        set(&juliet, "unblock", &[]);
+        send_list_change(&juliet, "unblock", &[]);
         juliet.sends("<presence/>");
         juliet.sends(&format!("<iq type='set' id='q'><query xmlns='{}'/></iq>", ns::ARCHIVE));
         assert_receives(&juliet, &["result", "<presence", "result <fin"]);

@@ -18,7 +18,7 @@ pub const SPEC: Spec =
     Spec { number: 202, title: "Entity Time", version: "2.0", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The XEP for the answer's date and time format.
-const DATE_AND_TIME: Spec = Spec {
+const DATE_AND_TIME_SPEC: Spec = Spec {
     number: 82,
     title: "XMPP Date and Time Profiles",
     version: "1.1.1",
@@ -36,7 +36,7 @@ impl Module for Time {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, DATE_AND_TIME]
+        &[SPEC, DATE_AND_TIME_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {

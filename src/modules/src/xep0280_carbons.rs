@@ -49,7 +49,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The session slot that is set while the session has carbons enabled.
-const ENABLED: Slot = Slot(280);
+const ENABLED_SLOT: Slot = Slot(280);
 
 /// The message carbons module.
 pub struct Carbons;
@@ -70,7 +70,7 @@ impl Module for Carbons {
         for switch in [Switch::Enable, Switch::Disable] {
             hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(SwitchHandler(switch)));
         }
-        hooks.bind_features.push((ns::CARBONS, ENABLED));
+        hooks.bind_features.push((ns::CARBONS, ENABLED_SLOT));
         hooks.outbound_message(Order::Copies, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.message_sent(Order::Copies, self);
@@ -84,7 +84,7 @@ struct SwitchHandler(Switch);
 impl IqHandler for SwitchHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
-        context.set_slot(session, ENABLED, (self.0 == Switch::Enable).then(Default::default)).await?;
+        context.set_slot(session, ENABLED_SLOT, (self.0 == Switch::Enable).then(Default::default)).await?;
         Ok(None)
     }
 }
@@ -128,12 +128,12 @@ impl Hook<MessageSent> for Carbons {
 }
 
 /// The number of carbon-eligible messages that are remembered per account, so that errors can be matched to them.
-const REMEMBERED_MAX: usize = 64;
+const RECENT_ELIGIBLE_MESSAGES_MAX: usize = 64;
 
 /// Keys (peer and id) of the account's latest carbon-eligible messages. They are needed because an error does not have to echo the message
 /// that it answers (§6.1).
 #[derive(Default)]
-struct RecentEligible(VecDeque<dedup::KeyHash>);
+struct RecentEligibleMessages(VecDeque<dedup::KeyHash>);
 
 fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
     if direction == Direction::Sent { stanza.to.as_ref() } else { stanza.from.as_ref() }
@@ -149,8 +149,8 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
         && is_eligible(stanza, direction)
         && let Some(key) = exchange_key(context, stanza, direction)
     {
-        let mut eligible = context.account.take_cached::<RecentEligible>().unwrap_or_default();
-        eligible.0.truncate(REMEMBERED_MAX - 1);
+        let mut eligible = context.account.take_cached::<RecentEligibleMessages>().unwrap_or_default();
+        eligible.0.truncate(RECENT_ELIGIBLE_MESSAGES_MAX - 1);
         eligible.0.push_front(key);
         context.account.cache(eligible);
     }
@@ -160,7 +160,7 @@ fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Di
 /// works after a leader change.
 fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: Direction) -> bool {
     let is_remembered =
-        |key| context.account.cached::<RecentEligible>().is_some_and(|eligible| eligible.0.contains(&key));
+        |key| context.account.cached::<RecentEligibleMessages>().is_some_and(|eligible| eligible.0.contains(&key));
     // A room's error may echo a `groupchat` message.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
@@ -183,7 +183,7 @@ fn send_copies(
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
     let needs_copy =
-        |session: &&Arc<Session>| session.slots.get(ENABLED).is_some() && !is_sender(session) && !has_original(session);
+        |session: &&Arc<Session>| session.slots.get(ENABLED_SLOT).is_some() && !is_sender(session) && !has_original(session);
     let sessions = context.sessions();
     let mut targets = sessions.iter().filter(needs_copy).peekable();
     if targets.peek().is_none() {
@@ -214,12 +214,12 @@ fn send_copies(
 /// Whether a message is eligible for carbon copies (§6). The table at the top of this file lists the rules.
 fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
     /// The payloads that make a `normal` message part of a conversation.
-    const CONVERSATION: [Flags; 5] = [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
+    const CONVERSATION_FLAGS: [Flags; 5] = [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
     let flags = stanza.flags;
     if flags.has(Flags::PRIVATE) || flags.has(Flags::NO_COPY) {
         return false;
     }
-    let is_conversation = || CONVERSATION.into_iter().any(|flag| flags.has(flag));
+    let is_conversation = || CONVERSATION_FLAGS.into_iter().any(|flag| flags.has(flag));
     let is_muc = flags.has(Flags::MUC_USER);
     match stanza.kind {
         StanzaType::Message(_) if is_muc && is_invitation(stanza) => true,
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[rustfmt::skip]
-    const CASES: &[(&str, &str, bool, bool)] = &[
+    const ELIGIBILITY_CASES: &[(&str, &str, bool, bool)] = &[
         //                                                                          received  sent
         ("chat", "", true, true),
         ("chat", "<composing xmlns='http://jabber.org/protocol/chatstates'/>",          true,  true),
@@ -394,7 +394,7 @@ mod tests {
     /// §6: the rules for which messages are copied.
     #[test]
     fn only_eligible_messages_are_carbon_copied() {
-        for (kind, content, received, sent) in CASES {
+        for (kind, content, received, sent) in ELIGIBILITY_CASES {
             let world = world();
             let romeo = world.online(ORCHARD);
             let field = log_in_with_carbons(&world, "romeo@example.net/field");

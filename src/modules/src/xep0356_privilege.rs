@@ -30,7 +30,7 @@ pub const SPEC: Spec = Spec {
 const NAMESPACE: &str = "urn:xmpp:privilege:2";
 /// The signal that carries a privileged message from the host's shard to the shard of the account that it is sent from.
 const SEND_SIGNAL: &str = "privileged";
-const TIMEOUT: Duration = Duration::from_secs(60);
+const IQ_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The IQ types that a privilege covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -174,7 +174,7 @@ async fn send_request(
     if !context.account_exists().await? {
         return Err(Condition::ItemNotFound.into());
     }
-    context.request(kind, to, &payload, TIMEOUT, Arc::new(ResponseForwarder { request: request.clone(), inner_id }))
+    context.request(kind, to, &payload, IQ_RESPONSE_TIMEOUT, Arc::new(ResponseForwarder { request: request.clone(), inner_id }))
 }
 
 struct ResponseForwarder {

@@ -38,7 +38,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "the user's server; no message text by default",
 };
-const CALLS: Spec = Spec {
+const CALLS_SPEC: Spec = Spec {
     number: 353,
     title: "Jingle Message Initiation",
     version: "0.8.0",
@@ -49,11 +49,11 @@ const CALLS: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:push:0";
 pub(crate) const KEY: &str = "push";
-const TIMEOUT: Duration = Duration::from_secs(15);
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;
-/// Maximum notifications per registration within one [`TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
-const BURST_MAX: u8 = 8;
+/// Maximum notifications per registration within one [`PUBLISH_TIMEOUT`]. If more messages arrive, one further notification follows at the timeout.
+const NOTIFICATION_BURST_MAX: u8 = 8;
 
 /// Key `push`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -96,7 +96,7 @@ impl Module for Push {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, CALLS]
+        &[SPEC, CALLS_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -126,7 +126,7 @@ struct Registration {
     /// The publish options, which usually hold a secret.
     options: Option<Element>,
     /// The number of permanent errors since the app server last accepted a notification.
-    errors: u32,
+    consecutive_errors: u32,
     /// The number of notifications in the current burst, including those that the rate limit suppressed.
     burst_count: u8,
 }
@@ -146,7 +146,7 @@ impl Registration {
             device: element.attribute("device").map(str::to_owned),
             generation: Generation::parse(element.attribute("generation")),
             options: element.child(ns::DATA_FORMS, "x").cloned(),
-            errors: element.attribute("errors").and_then(|count| count.parse().ok()).unwrap_or(0),
+            consecutive_errors: element.attribute("errors").and_then(|count| count.parse().ok()).unwrap_or(0),
             burst_count: 0,
         })
     }
@@ -158,14 +158,14 @@ impl Registration {
         let element = element.with("resource", &self.resource).with_optional("device", self.device.as_ref());
         element
             .with_optional("generation", self.generation.map(|it| it.0.to_string()))
-            .with_optional("errors", (self.errors > 0).then(|| self.errors.to_string()))
+            .with_optional("errors", (self.consecutive_errors > 0).then(|| self.consecutive_errors.to_string()))
             .with_children(self.options.clone())
     }
 }
 
 /// Loads the registrations that belong to the account's current credential generation.
-async fn load_valid(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
-    let mut all = load_all(context).await?;
+async fn load_valid_registrations(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
+    let mut all = load_all_registrations(context).await?;
     if !all.0.is_empty() {
         let access = context.access().await?;
         all.0.retain(|it| access.as_ref().is_some_and(|access| access.check(it.generation).is_ok()));
@@ -173,7 +173,7 @@ async fn load_valid(context: &mut Context<'_>) -> Result<Registrations, StoreErr
     Ok(all)
 }
 
-async fn load_all(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
+async fn load_all_registrations(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     if let Some(cached) = context.account.cached::<Registrations>() {
         return Ok(cached.clone());
     }
@@ -187,7 +187,7 @@ async fn load_all(context: &mut Context<'_>) -> Result<Registrations, StoreError
     Ok(all)
 }
 
-async fn save(context: &mut Context<'_>, all: Registrations) -> Result<(), StoreError> {
+async fn save_registrations(context: &mut Context<'_>, all: Registrations) -> Result<(), StoreError> {
     let (key, value) = (
         KEY.to_owned(),
         Element::new("", "push").with_children(all.0.iter().map(Registration::to_element)).to_bytes(""),
@@ -219,9 +219,9 @@ impl IqHandler for Push {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         let (mut requested, mut all) =
-            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load_valid(context).await?);
+            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load_valid_registrations(context).await?);
         requested.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
-        requested.errors = 0;
+        requested.consecutive_errors = 0;
         requested.generation = context.access().await?.map(|access| access.generation);
         if payload.name() == "enable" {
             crate::xep0175_anonymous::check_recipient(context, request.from, &requested.target.service)?;
@@ -245,22 +245,22 @@ impl IqHandler for Push {
             all.0.push(requested);
             all.0.drain(..all.0.len().saturating_sub(self.0.registrations_max.max(1)));
         }
-        Ok(save(context, all).await.map(|()| None)?)
+        Ok(save_registrations(context, all).await.map(|()| None)?)
     }
 }
 
 #[async_trait]
 impl Hook<AccessEnded> for Push {
     async fn on(&self, context: &mut Context<'_>, event: &mut AccessEnded) -> Flow {
-        revoke(context, event.device.as_deref())
+        revoke_registrations(context, event.device.as_deref())
             .await
             .map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
     }
 }
 
 /// Removes the registrations of `device`. Without a device, removes all except those of the session that has changed the password.
-async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
-    let mut all = load_all(context).await?;
+async fn revoke_registrations(context: &mut Context<'_>, device: Option<&str>) -> Result<(), StoreError> {
+    let mut all = load_all_registrations(context).await?;
     if all.0.is_empty() {
         return Ok(());
     }
@@ -279,7 +279,7 @@ async fn revoke(context: &mut Context<'_>, device: Option<&str>) -> Result<(), S
         all.0.retain(is_current_device);
         all.0.iter_mut().for_each(|it| it.generation = generation);
     }
-    save(context, all).await
+    save_registrations(context, all).await
 }
 
 /// Whether a stanza is a message that should trigger a push notification.
@@ -300,7 +300,7 @@ fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
 
 impl Push {
     /// Builds a notification's summary form. `stanza` is `None` for the notification that covers several rate-limited messages.
-    fn summary(&self, stanza: Option<&Envelope>) -> Form {
+    fn summary_form(&self, stanza: Option<&Envelope>) -> Form {
         let sender = stanza.and_then(|it| it.from.as_ref()).filter(|_| self.0.include_sender);
         let body = stanza.filter(|_| self.0.include_body).and_then(body_of).filter(|body| !body.is_empty());
         let body = body.map_or_else(|| self.0.body_placeholder.clone(), |it| it.chars().take(BODY_CHARS_MAX).collect());
@@ -325,20 +325,20 @@ impl Push {
         stanza: &Envelope,
         is_selected: impl Fn(&Registration) -> bool + Send,
     ) {
-        let mut all = match load_valid(context).await {
+        let mut all = match load_valid_registrations(context).await {
             Ok(all) => all,
             Err(error) => {
                 return tracing::warn!(account = %context.account.jid, %error, "cannot load push registrations; check the database");
             }
         };
         for registration in all.0.iter_mut().filter(|it| is_selected(it)) {
-            if registration.burst_count == 0 && context.after(TIMEOUT, self.notification_handler(registration)).is_err()
+            if registration.burst_count == 0 && context.after(PUBLISH_TIMEOUT, self.notification_handler(registration)).is_err()
             {
                 context.count("push", "dropped", 1);
                 continue;
             }
             registration.burst_count = registration.burst_count.saturating_add(1);
-            if registration.burst_count <= BURST_MAX {
+            if registration.burst_count <= NOTIFICATION_BURST_MAX {
                 self.publish(context, registration, Some(stanza));
             }
         }
@@ -346,7 +346,7 @@ impl Push {
     }
 
     fn publish(&self, context: &mut Context<'_>, registration: &Registration, stanza: Option<&Envelope>) {
-        let (Registration { target, options, .. }, summary) = (registration, self.summary(stanza));
+        let (Registration { target, options, .. }, summary) = (registration, self.summary_form(stanza));
         let item = Element::new(ns::PUBSUB, "item")
             .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
         let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);
@@ -358,7 +358,7 @@ impl Push {
                     IqType::Set,
                     target.service.clone(),
                     &request,
-                    TIMEOUT,
+                    PUBLISH_TIMEOUT,
                     self.notification_handler(registration),
                 )
                 .is_ok();
@@ -375,7 +375,7 @@ struct NotificationHandler {
 #[async_trait]
 impl Watcher for Push {
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError> {
-        Ok(!load_valid(context).await?.0.is_empty())
+        Ok(!load_valid_registrations(context).await?.0.is_empty())
     }
 
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope) {
@@ -422,7 +422,7 @@ impl Hook<Timer> for NotificationHandler {
     async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
         let Some(mut all) = context.account.take_cached::<Registrations>() else { return Flow::Continue };
         for registration in all.0.iter_mut().filter(|it| it.target == self.target) {
-            if std::mem::take(&mut registration.burst_count) > BURST_MAX {
+            if std::mem::take(&mut registration.burst_count) > NOTIFICATION_BURST_MAX {
                 self.push.publish(context, registration, None);
             }
         }
@@ -459,15 +459,15 @@ impl Hook<IqResponse> for NotificationHandler {
 
 impl NotificationHandler {
     async fn update_error_count(&self, context: &mut Context<'_>, is_error: bool) -> Result<(), StoreError> {
-        let mut all = load_valid(context).await?;
+        let mut all = load_valid_registrations(context).await?;
         let found = all.0.iter_mut().find(|it| it.target == self.target);
-        let Some(registration) = found.filter(|it| is_error || it.errors > 0) else { return Ok(()) };
-        registration.errors = if is_error { registration.errors.saturating_add(1) } else { 0 };
-        if is_error && registration.errors >= self.push.0.errors_max {
+        let Some(registration) = found.filter(|it| is_error || it.consecutive_errors > 0) else { return Ok(()) };
+        registration.consecutive_errors = if is_error { registration.consecutive_errors.saturating_add(1) } else { 0 };
+        if is_error && registration.consecutive_errors >= self.push.0.errors_max {
             all.0.retain(|it| it.target != self.target);
             context.count("push", "unregistered", 1);
         }
-        save(context, all).await
+        save_registrations(context, all).await
     }
 }
 
@@ -577,8 +577,8 @@ mod tests {
         let [juliet, app, romeo] = set_up_push(&world);
         juliet.set_activity(Activity::Inactive);
         (0..20).for_each(|_| send_chat(&romeo, JULIET));
-        assert_eq!(received(&app).len(), usize::from(BURST_MAX));
-        world.advance(TIMEOUT.as_millis() as u64);
+        assert_eq!(received(&app).len(), usize::from(NOTIFICATION_BURST_MAX));
+        world.advance(PUBLISH_TIMEOUT.as_millis() as u64);
         assert_receives(&app, &["<publish last-message-body"]);
         world.forget_received();
         assert_iq_response(

@@ -30,9 +30,9 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const USER_AVATAR: Spec =
+const USER_AVATAR_SPEC: Spec =
     Spec { number: 84, title: "User Avatar", version: "1.1.4", status: Status::Complete, since: "0.1.1", note: "" };
-const VCARD_AVATARS: Spec = Spec {
+const VCARD_AVATARS_SPEC: Spec = Spec {
     number: 153,
     title: "vCard-Based Avatars",
     version: "1.1.1",
@@ -41,9 +41,9 @@ const VCARD_AVATARS: Spec = Spec {
     note: "",
 };
 
-const DATA: &str = "urn:xmpp:avatar:data";
-const METADATA: &str = "urn:xmpp:avatar:metadata";
-const UPDATE: &str = "vcard-temp:x:update";
+const DATA_NODE: &str = "urn:xmpp:avatar:data";
+const METADATA_NODE: &str = "urn:xmpp:avatar:metadata";
+const VCARD_UPDATE_NAMESPACE: &str = "vcard-temp:x:update";
 /// The node options for an avatar made from a vCard photo. It is public, like the vCard.
 const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 
@@ -51,7 +51,7 @@ const OPEN_ACCESS_PRESET: Preset = &[("access_model", "open")];
 pub struct Avatars(pub(crate) Arc<Pep>);
 
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
-    conversions.presets.push((DATA, &[("send_last_published_item", "on_sub")]));
+    conversions.presets.push((DATA_NODE, &[("send_last_published_item", "on_sub")]));
     conversions.imports.push(Import { key: xep0054_vcard::KEY, convert: publications });
 }
 
@@ -61,7 +61,7 @@ impl Module for Avatars {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, USER_AVATAR, VCARD_AVATARS]
+        &[SPEC, USER_AVATAR_SPEC, VCARD_AVATARS_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -77,49 +77,49 @@ fn publications(card: &Element) -> Vec<Publication> {
     let image = text("BINVAL").and_then(|text| decode_base64(&text.split_whitespace().collect::<String>()).ok());
     let Some(image) = image.filter(|image| !image.is_empty()) else { return Vec::new() };
     let (id, kind) = (hex(&Hash::Sha1.of(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
-    let info = Element::new(METADATA, "info")
+    let info = Element::new(METADATA_NODE, "info")
         .with("id", &id)
         .with("bytes", image.len().to_string())
         .with("type", kind.as_deref().map_or("image/png", str::trim));
     let (data, metadata) = (
-        Element::new(DATA, "data").with_text(encode_base64(&image)),
-        Element::new(METADATA, "metadata").with_child(info),
+        Element::new(DATA_NODE, "data").with_text(encode_base64(&image)),
+        Element::new(METADATA_NODE, "metadata").with_child(info),
     );
     vec![
-        Publication { node: DATA, options: OPEN_ACCESS_PRESET, id: id.clone(), payload: data },
-        Publication { node: METADATA, options: OPEN_ACCESS_PRESET, id, payload: metadata },
+        Publication { node: DATA_NODE, options: OPEN_ACCESS_PRESET, id: id.clone(), payload: data },
+        Publication { node: METADATA_NODE, options: OPEN_ACCESS_PRESET, id, payload: metadata },
     ]
 }
 
 /// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the avatar.
 async fn current_hash(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
     Ok(nodes
-        .last_id(context, METADATA)
+        .last_id(context, METADATA_NODE)
         .await?
         .filter(|id| id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit())))
 }
 
 /// The current avatar as a vCard's photo, if `reader` has access to it.
-async fn photo(
+async fn load_photo(
     context: &mut Context<'_>,
     nodes: &mut Transaction<'_>,
     reader: &Jid,
 ) -> Result<Option<Element>, Refusal> {
-    let is_for_presence = nodes.options(DATA).is_some_and(|options| options.get("access_model") == "presence");
+    let is_for_presence = nodes.options(DATA_NODE).is_some_and(|options| options.get("access_model") == "presence");
     let has_presence =
         context.sessions().iter().flat_map(|it| &it.directed).any(|to| to.bare_str() == reader.bare_str());
-    if !((is_for_presence && has_presence) || nodes.may_read(context, DATA, reader).await?) {
+    if !((is_for_presence && has_presence) || nodes.may_read(context, DATA_NODE, reader).await?) {
         return Ok(None);
     }
-    let metadata = nodes.newest_items(context, METADATA, 1).await?.pop().and_then(|item| item.payload);
+    let metadata = nodes.newest_items(context, METADATA_NODE, 1).await?.pop().and_then(|item| item.payload);
     let info = metadata
         .iter()
         .flat_map(Element::children)
-        .find(|info| info.is(METADATA, "info") && info.attribute("url").is_none());
+        .find(|info| info.is(METADATA_NODE, "info") && info.attribute("url").is_none());
     let Some((id, kind)) = info.and_then(|info| info.attribute("id").zip(info.attribute("type"))) else {
         return Ok(None);
     };
-    let data = nodes.item(context, DATA, id).await?.and_then(|item| item.payload);
+    let data = nodes.item(context, DATA_NODE, id).await?.and_then(|item| item.payload);
     let field = |name, text: String| Element::new(ns::VCARD, name).with_text(text);
     Ok(data.map(|data| {
         Element::new(ns::VCARD, "PHOTO").with_child(field("TYPE", kind.into())).with_child(field("BINVAL", data.text()))
@@ -133,10 +133,10 @@ impl Extension for Avatars {
         match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {
-                node: METADATA,
+                node: METADATA_NODE,
                 options: OPEN_ACCESS_PRESET,
                 id: "none".into(),
-                payload: Element::new(METADATA, "metadata"),
+                payload: Element::new(METADATA_NODE, "metadata"),
             }),
             _ => {}
         }
@@ -145,7 +145,7 @@ impl Extension for Avatars {
 
     async fn strip_derived_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
         let (mut nodes, owner) = (self.0.open(context).await?, context.account.jid.clone().into());
-        let avatar = Element::new(ns::VCARD, "vCard").with_children(photo(context, &mut nodes, &owner).await?);
+        let avatar = Element::new(ns::VCARD, "vCard").with_children(load_photo(context, &mut nodes, &owner).await?);
         nodes.close(context);
         let hash = |card: &Element| publications(card).pop().map(|it| it.id);
         if hash(&avatar).is_some_and(|avatar| Some(avatar) == hash(card)) {
@@ -161,8 +161,8 @@ impl Extension for Avatars {
         card: &mut Option<Element>,
     ) -> Result<(), StanzaError> {
         let mut nodes = self.0.open(context).await?;
-        if nodes.options(METADATA).is_some() {
-            let photo = photo(context, &mut nodes, reader).await?;
+        if nodes.options(METADATA_NODE).is_some() {
+            let photo = load_photo(context, &mut nodes, reader).await?;
             // A photo that is only a URL is not converted to an avatar, so it stays in the vCard.
             if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !publications(card).is_empty()) {
                 card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
@@ -180,7 +180,7 @@ impl Avatars {
     /// The hash to put into presence, broadcast or directed (§4).
     async fn presence_hash(&self, context: &mut Context<'_>) -> Result<Option<String>, Refusal> {
         let mut nodes = self.0.open(context).await?;
-        let model = nodes.options(METADATA).map(|options| options.get("access_model"));
+        let model = nodes.options(METADATA_NODE).map(|options| options.get("access_model"));
         let is_shown = matches!(model, Some("open" | "presence"));
         let hash = if is_shown { current_hash(context, &mut nodes).await? } else { None };
         nodes.close(context);
@@ -198,12 +198,12 @@ impl Hook<OutboundPresence> for Avatars {
         let Ok(Some(hash)) = self.presence_hash(context).await else { return Flow::Continue };
         if stanza
             .to_element()
-            .is_ok_and(|presence| presence.child(UPDATE, "x").and_then(|x| x.child(UPDATE, "photo")).is_none())
+            .is_ok_and(|presence| presence.child(VCARD_UPDATE_NAMESPACE, "x").and_then(|x| x.child(VCARD_UPDATE_NAMESPACE, "photo")).is_none())
         {
             let stanza = Arc::make_mut(stanza);
-            take_child(stanza, UPDATE, "x");
-            stanza.append(&Element::new(UPDATE, "x").with_child(Element::new(UPDATE, "photo").with_text(hash)));
-            stanza.payload.get_or_insert_with(|| Name::new(UPDATE, "x"));
+            take_child(stanza, VCARD_UPDATE_NAMESPACE, "x");
+            stanza.append(&Element::new(VCARD_UPDATE_NAMESPACE, "x").with_child(Element::new(VCARD_UPDATE_NAMESPACE, "photo").with_text(hash)));
+            stanza.payload.get_or_insert_with(|| Name::new(VCARD_UPDATE_NAMESPACE, "x"));
             stanza.flags.set(Flags::OTHER);
         }
         Flow::Continue

@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const OLD_BOOKMARKS: Spec = Spec {
+const LEGACY_BOOKMARKS_SPEC: Spec = Spec {
     number: 48,
     title: "Bookmarks",
     version: "1.2",
@@ -35,8 +35,8 @@ const OLD_BOOKMARKS: Spec = Spec {
     note: "in PEP and in private XML storage, converted both ways",
 };
 
-pub(crate) const NATIVE: &str = "urn:xmpp:bookmarks:1";
-pub(crate) const LEGACY: &str = "storage:bookmarks";
+pub(crate) const NATIVE_NODE: &str = "urn:xmpp:bookmarks:1";
+pub(crate) const LEGACY_NODE: &str = "storage:bookmarks";
 const LEGACY_ITEM_ID: &str = "current";
 
 /// The PEP bookmarks module.
@@ -45,19 +45,19 @@ pub struct Bookmarks(pub(crate) Arc<Pep>);
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
         .presets
-        .push((NATIVE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
-    conversions.presets.push((LEGACY, &[("access_model", "whitelist")]));
+        .push((NATIVE_NODE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
+    conversions.presets.push((LEGACY_NODE, &[("access_model", "whitelist")]));
     conversions.imports.push(Import { key: xep0049_private::KEY, convert: import });
     // Deleting the legacy node does not delete the native bookmarks.
     conversions.mirrors.push(Mirror {
-        from: LEGACY,
-        to: NATIVE,
-        convert: |legacy, native| Some(to_native(storage(legacy)?, native)),
+        from: LEGACY_NODE,
+        to: NATIVE_NODE,
+        convert: |legacy, native| Some(to_native(legacy_storage_element(legacy)?, native)),
     });
     let convert = |native: &[Item], legacy: &[Item]| {
         Some(vec![(legacy.last().map_or(LEGACY_ITEM_ID, |item| &item.id).to_owned(), to_legacy(native, legacy))])
     };
-    conversions.mirrors.push(Mirror { from: NATIVE, to: LEGACY, convert });
+    conversions.mirrors.push(Mirror { from: NATIVE_NODE, to: LEGACY_NODE, convert });
 }
 
 impl Module for Bookmarks {
@@ -66,7 +66,7 @@ impl Module for Bookmarks {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, OLD_BOOKMARKS]
+        &[SPEC, LEGACY_BOOKMARKS_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -75,28 +75,28 @@ impl Module for Bookmarks {
 }
 
 fn import(private: &Element) -> Vec<Publication> {
-    let Some(storage) = private.child(LEGACY, "storage") else { return Vec::new() };
+    let Some(storage) = private.child(LEGACY_NODE, "storage") else { return Vec::new() };
     let native = to_native(storage, &[]).into_iter().map(|(id, payload)| Publication {
-        node: NATIVE,
+        node: NATIVE_NODE,
         options: &[],
         id,
         payload,
     });
     native
-        .chain([Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload: storage.clone() }])
+        .chain([Publication { node: LEGACY_NODE, options: &[], id: LEGACY_ITEM_ID.into(), payload: storage.clone() }])
         .collect()
 }
 
-fn storage(legacy: &[Item]) -> Option<&Element> {
-    legacy.last()?.payload.as_ref().filter(|payload| payload.is(LEGACY, "storage"))
+fn legacy_storage_element(legacy: &[Item]) -> Option<&Element> {
+    legacy.last()?.payload.as_ref().filter(|payload| payload.is(LEGACY_NODE, "storage"))
 }
 
 fn room_jid(conference: &Element) -> Option<BareJid> {
-    BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY, "conference"))?).ok()
+    BareJid::parse(conference.attribute("jid").filter(|_| conference.is(LEGACY_NODE, "conference"))?).ok()
 }
 
 /// Copies the fields that both bookmark formats share into a `<conference/>` in `namespace`.
-fn translate(conference: &Element, namespace: &str) -> Element {
+fn translate_conference(conference: &Element, namespace: &str) -> Element {
     let text = |name| {
         conference
             .child(conference.namespace(), name)
@@ -127,15 +127,15 @@ fn group_by_name<'a>(elements: impl Iterator<Item = &'a Element>) -> BTreeMap<(&
 /// Builds the native bookmark from one that a legacy client has saved. Such clients drop unknown extensions, so the earlier ones are kept
 /// (§3.4).
 fn update_native(conference: &Element, before: Option<&Element>) -> Element {
-    let old = before.and_then(|it| it.child(NATIVE, "extensions"));
+    let old = before.and_then(|it| it.child(NATIVE_NODE, "extensions"));
     let (kept, mut changed) =
         (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
-    changed.retain(|name, elements| name.0 != LEGACY && kept.get(name) != Some(&*elements));
-    let translated = translate(conference, NATIVE);
-    if let Some(before) = before.filter(|it| changed.is_empty() && translate(it, NATIVE) == translated) {
+    changed.retain(|name, elements| name.0 != LEGACY_NODE && kept.get(name) != Some(&*elements));
+    let translated = translate_conference(conference, NATIVE_NODE);
+    if let Some(before) = before.filter(|it| changed.is_empty() && translate_conference(it, NATIVE_NODE) == translated) {
         return before.clone();
     }
-    let mut extensions = old.cloned().unwrap_or_else(|| Element::new(NATIVE, "extensions"));
+    let mut extensions = old.cloned().unwrap_or_else(|| Element::new(NATIVE_NODE, "extensions"));
     extensions.retain_children(|it| !changed.contains_key(&(it.namespace(), it.name())));
     let saved = conference.children().filter(|it| changed.contains_key(&(it.namespace(), it.name())));
     let extensions = extensions.with_children(saved.cloned());
@@ -149,44 +149,44 @@ fn with_legacy_parts(conference: Element, before: Option<&Element>) -> Element {
         .attributes()
         .filter(|(namespace, name, _)| namespace.is_empty() && !["jid", "name", "autojoin"].contains(name));
     let children =
-        before.children().filter(|it| it.namespace() == LEGACY && !["nick", "password"].contains(&it.name()));
+        before.children().filter(|it| it.namespace() == LEGACY_NODE && !["nick", "password"].contains(&it.name()));
     attributes.fold(conference, |it, (_, name, value)| it.with(name, value)).with_children(children.cloned())
 }
 
 fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
     let current: BTreeMap<_, _> = native
         .iter()
-        .filter_map(|item| Some((item.id.clone(), item.payload.clone().filter(|it| it.is(NATIVE, "conference"))?)))
+        .filter_map(|item| Some((item.id.clone(), item.payload.clone().filter(|it| it.is(NATIVE_NODE, "conference"))?)))
         .collect();
     // Keep the element that the client saved if it still matches the native bookmarks.
     if let Some(storage) =
-        storage(legacy).filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
+        legacy_storage_element(legacy).filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
     {
         return storage.clone();
     }
-    let saved = storage(legacy).into_iter().flat_map(Element::children);
+    let saved = legacy_storage_element(legacy).into_iter().flat_map(Element::children);
     let saved: BTreeMap<_, _> = saved.filter_map(|it| Some((room_jid(it)?.to_string(), it))).collect();
     let conferences = current.iter().map(|(id, conference)| {
-        let extensions = conference.child(NATIVE, "extensions").into_iter().flat_map(Element::children).cloned();
-        with_legacy_parts(translate(conference, LEGACY).with("jid", id), saved.get(id).copied())
+        let extensions = conference.child(NATIVE_NODE, "extensions").into_iter().flat_map(Element::children).cloned();
+        with_legacy_parts(translate_conference(conference, LEGACY_NODE).with("jid", id), saved.get(id).copied())
             .with_children(extensions)
     });
     let others =
-        storage(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
-    Element::new(LEGACY, "storage").with_children(conferences.filter(|it| room_jid(it).is_some()).chain(others))
+        legacy_storage_element(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
+    Element::new(LEGACY_NODE, "storage").with_children(conferences.filter(|it| room_jid(it).is_some()).chain(others))
 }
 
 #[async_trait]
 impl ElementProvider for Bookmarks {
     fn covers(&self, element: &Element) -> bool {
-        element.is(LEGACY, "storage")
+        element.is(LEGACY_NODE, "storage")
     }
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError> {
         let nodes = self.0.open(context).await?;
         let storage = to_legacy(
-            &nodes.newest_items(context, NATIVE, u32::MAX).await?,
-            &nodes.newest_items(context, LEGACY, 1).await?,
+            &nodes.newest_items(context, NATIVE_NODE, u32::MAX).await?,
+            &nodes.newest_items(context, LEGACY_NODE, 1).await?,
         );
         nodes.close(context);
         Ok(storage)
@@ -199,7 +199,7 @@ impl ElementProvider for Bookmarks {
             .publish(
                 context,
                 nodes,
-                vec![Publication { node: LEGACY, options: &[], id: LEGACY_ITEM_ID.into(), payload }],
+                vec![Publication { node: LEGACY_NODE, options: &[], id: LEGACY_ITEM_ID.into(), payload }],
             )
             .await?)
     }

@@ -29,9 +29,9 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:channel-search:0:search";
-const PARAMETERS: &str = "urn:xmpp:channel-search:0:search-params";
-const BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
-const MUC: &str = "xep-0045";
+const SEARCH_FORM_TYPE: &str = "urn:xmpp:channel-search:0:search-params";
+const ORDER_BY_ADDRESS: &str = "{urn:xmpp:channel-search:0:order}address";
+const MUC_SERVICE_TYPE: &str = "xep-0045";
 const TERMS_MAX: usize = 16;
 
 /// The channel search module.
@@ -61,7 +61,7 @@ fn error(condition: Condition, kind: ErrorType, detail: Element, text: &str) -> 
     Refusal::new(StanzaError::new(condition).with_type(kind).with_text(text), detail)
 }
 
-fn detail(name: &str) -> Element {
+fn error_detail(name: &str) -> Element {
     Element::new("urn:xmpp:channel-search:0:error", name)
 }
 
@@ -75,51 +75,51 @@ fn empty_form() -> Element {
         options: vec![FieldOption { label: None, value: value.into() }],
         ..field(name, kind, label, Some(value))
     };
-    let form = Form::of_type(FormKind::Form, PARAMETERS)
+    let form = Form::of_type(FormKind::Form, SEARCH_FORM_TYPE)
         .with(field("q", FieldKind::TextSingle, "Search for", None))
         .with(field("all", FieldKind::Boolean, "Return all channels", None))
         .with(field("sinname", FieldKind::Boolean, "Search in names", Some("true")))
         .with(field("sindescription", FieldKind::Boolean, "Search in descriptions", Some("true")))
         .with(field("sinaddr", FieldKind::Boolean, "Search in addresses", Some("true")))
-        .with(choice("types", FieldKind::ListMulti, "Service types", MUC))
-        .with(choice("key", FieldKind::ListSingle, "Sort by", BY_ADDRESS));
+        .with(choice("types", FieldKind::ListMulti, "Service types", MUC_SERVICE_TYPE))
+        .with(choice("key", FieldKind::ListSingle, "Sort by", ORDER_BY_ADDRESS));
     Element::new(NAMESPACE, "search").with_child(form.to_element())
 }
 
 /// The words that a channel must contain. Empty if the form requests all channels.
-fn terms(form: &Form) -> Result<Vec<String>, Refusal> {
+fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
     let terms: Vec<_> = form.value("q").unwrap_or_default().split_whitespace().map(str::to_lowercase).collect();
     let bad_request = |kind, detail, text| Err(error(Condition::BadRequest, kind, detail, text));
     match (form.value("all").and_then(parse_boolean) == Some(true), form.field("q").is_some(), terms.len()) {
-        _ if form.value("key").is_some_and(|key| key != BY_ADDRESS) => Err(error(
+        _ if form.value("key").is_some_and(|key| key != ORDER_BY_ADDRESS) => Err(error(
             Condition::FeatureNotImplemented,
             ErrorType::Modify,
-            detail("invalid-sort-key"),
+            error_detail("invalid-sort-key"),
             "Results can be sorted only by address.",
         )),
         (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
         (true, ..) => bad_request(
             ErrorType::Modify,
-            detail("conflicting-fields").with_children(["all", "q"].map(|name| detail("var").with_text(name))),
+            error_detail("conflicting-fields").with_children(["all", "q"].map(|name| error_detail("var").with_text(name))),
             "Search by keyword (q) or list all channels (all), but not both.",
         ),
-        (false, true, _) => bad_request(ErrorType::Modify, detail("invalid-search-terms"), "Search for 1 to 16 words."),
+        (false, true, _) => bad_request(ErrorType::Modify, error_detail("invalid-search-terms"), "Search for 1 to 16 words."),
         (false, false, _) => bad_request(
             ErrorType::Cancel,
-            detail("no-search-conditions"),
+            error_detail("no-search-conditions"),
             "Enter search terms (q) or request all channels (all).",
         ),
     }
 }
 
-fn item(channel: &Channel) -> Element {
+fn result_item(channel: &Channel) -> Element {
     let anonymity =
         if channel.is_non_anonymous { "{urn:xmpp:channel-search:0:anonymity}none" } else { "muc_semianonymous" };
     let texts = [
         ("name", &*channel.name),
         ("description", &channel.description),
         ("language", &channel.language),
-        ("service-type", MUC),
+        ("service-type", MUC_SERVICE_TYPE),
         ("anonymity-mode", anonymity),
     ];
     let texts = texts
@@ -134,9 +134,9 @@ fn item(channel: &Channel) -> Element {
 async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Element, Refusal> {
     let search = request.payload()?;
     let Some(form) = search.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()? else { return Ok(empty_form()) };
-    let terms = terms(&form)?;
+    let terms = parse_search_terms(&form)?;
     let wants_rooms =
-        form.field("types").is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC));
+        form.field("types").is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC_SERVICE_TYPE));
     let matches = |channel: &Channel| {
         let searchable_fields = [
             ("sinname", &*channel.name),
@@ -153,7 +153,7 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let (range, set) = paging::select_page(&search, &found, |it| {
         (it.address.as_str(), 128 + paging::escaped_size([&*it.name, &it.description]))
     })?;
-    Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(item)).with_children(set))
+    Ok(Element::new(NAMESPACE, "result").with_children(found[range].iter().map(result_item)).with_children(set))
 }
 
 #[async_trait]

@@ -33,7 +33,7 @@ pub(crate) fn declare(it: &mut Declarations) {
     );
     let text = "Edit group. Omitted fields keep their values.";
     it.command("group.update", "PATCH /domains/{domain}/groups/{name}", UserManager, text, update);
-    it.command("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", show);
+    it.command("group.show", "GET /domains/{domain}/groups/{name}/members", Viewer, "Members", list_members);
     it.command("group.add", "POST /domains/{domain}/groups/{name}/members", UserManager, "Add members", add);
     it.command(
         "group.remove",
@@ -292,7 +292,7 @@ struct Member {
     account: String,
 }
 
-async fn show(call: Call, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
+async fn list_members(call: Call, MemberSearch { group, listing }: MemberSearch) -> Result<Page<Member>> {
     let members = group.members(&call).await?.into_iter().map(|member| Member { account: member.to_string() });
     listing.select(members, |it| it.account.clone())
 }

@@ -394,7 +394,7 @@ mod tests {
 
     const ROSTER: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
 
-    fn command(world: &World, verb: &str, names: &[&str]) -> Result<Option<Element>, AdminError> {
+    fn run_group_command(world: &World, verb: &str, names: &[&str]) -> Result<Option<Element>, AdminError> {
         let members: String = names.iter().map(|name| format!("<member jid='{name}@example.com'/>")).collect();
         let group = group_address("example.com", Some("Staff")).expect("an address");
         world.ask(group.as_str(), true, &format!("<{verb} xmlns='{NAMESPACE}' name='Staff'>{members}</{verb}>"))
@@ -404,9 +404,9 @@ mod tests {
     fn members_see_each_other_immediately_until_removed() {
         let world = world("");
         let [juliet, romeo, other] = online_users(&world, ["juliet", "romeo", "tybalt"]);
-        command(&world, "create", &[]).unwrap();
-        command(&world, "add", &["juliet"]).unwrap();
-        command(&world, "add", &["romeo"]).unwrap();
+        run_group_command(&world, "create", &[]).unwrap();
+        run_group_command(&world, "add", &["juliet"]).unwrap();
+        run_group_command(&world, "add", &["romeo"]).unwrap();
         assert_receives(&juliet, &["'set' romeo@ 'both' <group>Staff", "<presence romeo@example.com/pc"]);
         assert_receives(&romeo, &["'set' juliet@ 'both'", "<presence juliet@example.com/pc"]);
         romeo.disconnects();
@@ -416,7 +416,7 @@ mod tests {
         romeo.sends("<presence/>");
         assert_receives(&romeo, &["from='romeo@", "from='juliet@"]);
         assert_receives(&juliet, &["from='romeo@"]);
-        command(&world, "remove", &["romeo"]).unwrap();
+        run_group_command(&world, "remove", &["romeo"]).unwrap();
         assert_receives(&juliet, &["'remove' romeo@", "unavailable"]);
         assert_receives(&romeo, &["'remove' juliet@", "unavailable"]);
         other.receives_nothing();
@@ -427,8 +427,8 @@ mod tests {
     fn own_roster_item_is_merged_and_survives_group_deletion() {
         let world = world("");
         let [juliet, _] = online_users(&world, ["juliet", "romeo"]);
-        command(&world, "create", &[]).unwrap();
-        command(&world, "add", &["juliet", "romeo"]).unwrap();
+        run_group_command(&world, "create", &[]).unwrap();
+        run_group_command(&world, "add", &["juliet", "romeo"]).unwrap();
         world.forget_received();
         let set =
             |item: &str| format!("<query xmlns='jabber:iq:roster'><item jid='romeo@example.com' {item}</item></query>");
@@ -436,7 +436,7 @@ mod tests {
         send_iq(&juliet, "set", "", &set("name='Love'><group>Staff</group><group>Mine</group>"));
         world.forget_received();
         assert_iq_response(&juliet, "get", "", ROSTER, "'Love' 'both' Staff Mine");
-        command(&world, "delete", &[]).unwrap();
+        run_group_command(&world, "delete", &[]).unwrap();
         assert_receives(&juliet, &["'Love' !'both' !Staff Mine", "unavailable"]);
     }
 
@@ -444,12 +444,12 @@ mod tests {
     fn adding_unknown_accounts_or_too_many_members_fails() {
         let world = world("groups.members_max = 2");
         online_users(&world, ["a", "b", "c"]);
-        command(&world, "create", &[]).unwrap();
-        let refusal = |names| command(&world, "add", names).unwrap_err().to_string();
+        run_group_command(&world, "create", &[]).unwrap();
+        let refusal = |names| run_group_command(&world, "add", names).unwrap_err().to_string();
         assert!(refusal(&["a", "nobody"]).contains("nobody@example.com is not an account"));
         assert!(refusal(&["a", "b", "c"]).contains("members_max"));
-        command(&world, "add", &["a", "b"]).unwrap();
+        run_group_command(&world, "add", &["a", "b"]).unwrap();
         world.administer("a@example.com", AdminCommand::Remove).unwrap();
-        assert_eq!(command(&world, "show", &[]).unwrap().unwrap().children().count(), 1);
+        assert_eq!(run_group_command(&world, "show", &[]).unwrap().unwrap().children().count(), 1);
     }
 }

@@ -174,7 +174,7 @@ async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(Bare
 
 /// Lists the rooms, or only the first ones if there are very many. Service discovery can page through all of them.
 async fn room_list_form(context: &Context<'_>, title: &str) -> Result<Form, StanzaError> {
-    let (rooms, has_more) = discovery::first_rooms(context).await?;
+    let (rooms, has_more) = discovery::first_room_page(context).await?;
     let row = |room: Item| vec![Field::new(ROOM_FIELD, [room.jid.as_str()]), Field::new(NAME_FIELD, room.name)];
     let label = |name, label: &str| Field { label: Some(label.into()), ..Field::new(name, Vec::<String>::new()) };
     Ok(Form {

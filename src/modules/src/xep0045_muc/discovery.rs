@@ -11,11 +11,11 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY_KEY, LEGACY_MODERATION, Listing, ROOM_KEY, Room, TOMBSTONES};
+use super::room::{DIRECTORY_KEY, LEGACY_MODERATION_NAMESPACE, Listing, ROOM_KEY, Room, TOMBSTONE_FEATURE};
 use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
-const ROOMS_MAX: u32 = 200;
+const ROOMS_PER_PAGE_MAX: u32 = 200;
 /// §7.12: the disco node that returns the requester's reserved nick.
 const RESERVED_NICK_NODE: &str = "x-roomuser-item";
 
@@ -69,7 +69,7 @@ pub(super) async fn handle_service_stanza(
         (ns::DISCO_ITEMS, IqType::Get) => {
             reject_unknown_node(&payload)?;
             // §6.3: the public rooms, sorted by address.
-            Some(list(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
+            Some(list_rooms(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
         }
         (ns::COMMANDS, IqType::Set) => {
             if !by_administrator {
@@ -90,13 +90,13 @@ pub(super) async fn handle_service_stanza(
 /// Lists all rooms, for administrators.
 pub(super) async fn all_rooms(context: &Context<'_>, request: &Envelope) -> Result<Element, StanzaError> {
     let payload = request.payload_element().ok().flatten().filter(|it| it.is(ns::DISCO_ITEMS, "query"));
-    list(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM_KEY).await
+    list_rooms(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM_KEY).await
 }
 
 /// Lists the rooms that have stored a listing under `key`.
-async fn list(context: &Context<'_>, payload: &Element, key: &str) -> Result<Element, StanzaError> {
+async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Result<Element, StanzaError> {
     let paging = payload.child(ns::RSM, "set").map(rsm::Request::parse).transpose()?;
-    let limit = paging.as_ref().and_then(|paging| paging.max).unwrap_or(ROOMS_MAX).min(ROOMS_MAX);
+    let limit = paging.as_ref().and_then(|paging| paging.max).unwrap_or(ROOMS_PER_PAGE_MAX).min(ROOMS_PER_PAGE_MAX);
     let after = match paging.as_ref().map(|paging| &paging.position) {
         None | Some(rsm::Position::First) => None,
         Some(rsm::Position::After(jid)) => Some(BareJid::parse(jid).map_err(|_| Condition::ItemNotFound)?),
@@ -140,8 +140,8 @@ async fn scan_page(
 }
 
 /// The first page of all rooms, and whether there are more.
-pub(super) async fn first_rooms(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
-    let RoomPage { items, bounds, .. } = scan_page(context, ROOM_KEY, None, ROOMS_MAX).await?;
+pub(super) async fn first_room_page(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
+    let RoomPage { items, bounds, .. } = scan_page(context, ROOM_KEY, None, ROOMS_PER_PAGE_MAX).await?;
     let has_more = match bounds {
         Some((_, last)) => scan_page(context, ROOM_KEY, Some(&last), 1).await?.bounds.is_some(),
         None => false,
@@ -199,9 +199,9 @@ pub(super) fn info(
             ns::ARCHIVE_EXTENDED,
             ns::STANZA_ID,
             ns::MODERATION,
-            LEGACY_MODERATION,
+            LEGACY_MODERATION_NAMESPACE,
             ns::RETRACTION,
-            TOMBSTONES,
+            TOMBSTONE_FEATURE,
         ];
         features.extend(archive_features.map(str::to_owned));
     }
@@ -211,13 +211,13 @@ pub(super) fn info(
         .with(field("muc#roomconfig_roomname", FieldKind::TextSingle, config.name.clone()))
         .with(field("muc#roominfo_description", FieldKind::TextSingle, config.description.clone()))
         .with(field("muc#roominfo_lang", FieldKind::TextSingle, config.language.clone()))
-        .with(field("muc#roomconfig_changesubject", FieldKind::Boolean, flag(config.participants_change_subject)))
+        .with(field("muc#roomconfig_changesubject", FieldKind::Boolean, flag(config.participants_may_change_subject)))
         .with(field(
             "muc#roomconfig_allowinvites",
             FieldKind::Boolean,
-            flag(!config.is_members_only || config.members_invite),
+            flag(!config.is_members_only || config.members_may_invite),
         ))
-        .with(field("muc#roominfo_subjectmod", FieldKind::Boolean, flag(config.participants_change_subject)))
+        .with(field("muc#roominfo_subjectmod", FieldKind::Boolean, flag(config.participants_may_change_subject)))
         .with(field("muc#roominfo_slow_mode_duration", FieldKind::TextSingle, config.slow_mode_s.to_string()))
         .with(field("muc#maxhistoryfetch", FieldKind::TextSingle, config.history_max.to_string()));
     // XEP-0045, "Information Leaks": only users who may read a hidden room see its occupant count and subject.
@@ -226,7 +226,7 @@ pub(super) fn info(
         form = form.with(field("muc#roominfo_occupants", FieldKind::TextSingle, occupants));
         form = form.with(field("muc#roominfo_subject", FieldKind::TextSingle, subject));
     }
-    let contacts = room.contacts();
+    let contacts = room.contact_jids();
     if !contacts.is_empty() {
         form = form.with(Field { kind: Some(FieldKind::JidMulti), ..Field::new("muc#roominfo_contactjid", contacts) });
     }

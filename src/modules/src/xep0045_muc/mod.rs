@@ -58,7 +58,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// Invitations that are sent directly instead of through the room.
-const DIRECT_INVITATIONS: Spec = Spec {
+const DIRECT_INVITATIONS_SPEC: Spec = Spec {
     number: 249,
     title: "Direct MUC Invitations",
     version: "1.2",
@@ -68,7 +68,7 @@ const DIRECT_INVITATIONS: Spec = Spec {
 };
 
 /// Stable occupant identifiers that do not depend on the nick.
-const OCCUPANT_IDS: Spec = Spec {
+const OCCUPANT_IDS_SPEC: Spec = Spec {
     number: 421,
     title: "Occupant identifiers for semi-anonymous MUCs",
     version: "1.0.1",
@@ -78,7 +78,7 @@ const OCCUPANT_IDS: Spec = Spec {
 };
 
 /// Lets a client check whether it is still in a room.
-const SELF_PING: Spec = Spec {
+const SELF_PING_SPEC: Spec = Spec {
     number: 410,
     title: "MUC Self-Ping (Schrödinger's Chat)",
     version: "1.1.0",
@@ -88,7 +88,7 @@ const SELF_PING: Spec = Spec {
 };
 
 /// Ad-hoc commands for room operations beyond XEP-0045.
-const COMMANDS: Spec = Spec {
+const COMMANDS_SPEC: Spec = Spec {
     number: 50,
     title: "Ad-Hoc Commands",
     version: "1.3.0",
@@ -98,11 +98,11 @@ const COMMANDS: Spec = Spec {
 };
 
 /// Custom occupant labels in addition to role and affiliation.
-const HATS: Spec =
+const HATS_SPEC: Spec =
     Spec { number: 317, title: "Hats", version: "0.3.1", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// Generation of unique room names.
-const UNIQUE_NAMES: Spec = Spec {
+const UNIQUE_NAMES_SPEC: Spec = Spec {
     number: 307,
     title: "Unique Room Names for Multi-User Chat",
     version: "0.1",
@@ -112,7 +112,7 @@ const UNIQUE_NAMES: Spec = Spec {
 };
 
 /// Retraction of messages by their authors.
-const RETRACTION: Spec = Spec {
+const RETRACTION_SPEC: Spec = Spec {
     number: 424,
     title: "Message Retraction",
     version: "0.4.2",
@@ -122,7 +122,7 @@ const RETRACTION: Spec = Spec {
 };
 
 /// Retraction of messages by moderators.
-const MODERATION: Spec = Spec {
+const MODERATION_SPEC: Spec = Spec {
     number: 425,
     title: "Moderated Message Retraction",
     version: "0.3.0",
@@ -132,7 +132,7 @@ const MODERATION: Spec = Spec {
 };
 
 /// Incremental updates of affiliation lists.
-const AFFILIATION_VERSIONS: Spec = Spec {
+const AFFILIATION_VERSIONS_SPEC: Spec = Spec {
     number: 463,
     title: "MUC Affiliations Versioning",
     version: "0.2.0",
@@ -142,11 +142,11 @@ const AFFILIATION_VERSIONS: Spec = Spec {
 };
 
 /// Room avatars.
-const AVATARS: Spec =
+const AVATARS_SPEC: Spec =
     Spec { number: 486, title: "MUC Avatars", version: "0.1.0", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// A minimum interval between an occupant's messages.
-const SLOW_MODE: Spec =
+const SLOW_MODE_SPEC: Spec =
     Spec { number: 500, title: "MUC Slow Mode", version: "0.1.1", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The multi-user chat module.
@@ -177,23 +177,23 @@ impl Module for Rooms {
     fn specs(&self) -> &'static [Spec] {
         &[
             SPEC,
-            COMMANDS,
-            DIRECT_INVITATIONS,
-            UNIQUE_NAMES,
-            HATS,
-            SELF_PING,
-            OCCUPANT_IDS,
-            RETRACTION,
-            MODERATION,
-            AFFILIATION_VERSIONS,
-            AVATARS,
-            SLOW_MODE,
+            COMMANDS_SPEC,
+            DIRECT_INVITATIONS_SPEC,
+            UNIQUE_NAMES_SPEC,
+            HATS_SPEC,
+            SELF_PING_SPEC,
+            OCCUPANT_IDS_SPEC,
+            RETRACTION_SPEC,
+            MODERATION_SPEC,
+            AFFILIATION_VERSIONS_SPEC,
+            AVATARS_SPEC,
+            SLOW_MODE_SPEC,
         ]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         xep0313_archive::set_retention(self.retention_days, hooks);
-        hooks.bans(room::AFFILIATION_PREFIX, room::is_ban);
+        hooks.bans(room::AFFILIATION_KEY_PREFIX, room::is_ban);
         self.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);

@@ -15,11 +15,11 @@ use vesta_xmpp::{Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::room::{Effects, Occupant, Room};
 
-const NOT_JOINED: &str = "You are not in this room.";
+const NOT_JOINED_TEXT: &str = "You are not in this room.";
 
 /// The error for a sender who is not in the room (XEP-0410 §3.2).
 pub(super) fn not_an_occupant() -> StanzaError {
-    StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED)
+    StanzaError::new(Condition::NotAcceptable).with_type(ErrorType::Cancel).with_text(NOT_JOINED_TEXT)
 }
 
 /// Resolves one of the room's occupant JIDs to the real JID. Any other address is returned unchanged.
@@ -51,7 +51,7 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
         let is_disco_payload = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
         let is_discovery = stanza.payload.as_ref().is_some_and(is_disco_payload);
         return Err(if is_discovery {
-            StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED)
+            StanzaError::new(Condition::BadRequest).with_text(NOT_JOINED_TEXT)
         } else {
             not_an_occupant()
         });

@@ -13,7 +13,7 @@ use vesta_xmpp::payload::register::Register;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::room::{Effects, FASTENING, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
+use super::room::{Effects, FASTENING_NAMESPACE, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
 use super::service::{Outcome, retract_from_archive};
 use super::{Rooms, discovery};
 use crate::xep0313_archive::pages;
@@ -52,11 +52,11 @@ impl Rooms {
                 let (answer, effects) = room.execute_command(from, &Command::parse(&payload)?)?;
                 Ok((effects, Some(answer.to_element())))
             }
-            (ns::MODERATION | FASTENING, true) => {
+            (ns::MODERATION | FASTENING_NAMESPACE, true) => {
                 moderate(context, room, from, &payload, stanza).await?;
                 done(Effects::default())
             }
-            (ns::MUC_ADMIN, false) => reply_with(room.list(from, &admin::Query::parse(&payload)?)?.to_element()),
+            (ns::MUC_ADMIN, false) => reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element()),
             (ns::MUC_ADMIN, true) => done(room.apply_changes(from, &admin::Query::parse(&payload)?)?),
             (ns::MUC_OWNER, is_set) => {
                 room.check_owner(from)?;
@@ -131,7 +131,7 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
         false => Change::DataPut { key, value },
     };
     let mut effects = Effects { write: vec![change], ..Effects::default() };
-    room.announce(vec![Status::ConfigurationChanged], &mut effects);
+    room.broadcast_statuses(vec![Status::ConfigurationChanged], &mut effects);
     Ok(effects)
 }
 

@@ -18,7 +18,7 @@ use vesta_xmpp::{
 };
 
 use super::room::{
-    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, corrections,
+    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, find_corrections,
     creator_key, leave_confirmation, not_in_room_presence, owns_every_room,
 };
 use super::{Creation, Rooms, discovery, relay, removal, requests};
@@ -434,7 +434,7 @@ pub(super) async fn retract_from_archive(
     let Some(original) = found.first() else { return Ok(false) };
     let Some(tombstone) = room.replace_with_tombstone(retraction, original, context.now()) else { return Ok(false) };
     let later = StoredQuery { after: Some(original.id), limit: CORRECTIONS_SCAN_MAX, ..ARCHIVE_QUERY };
-    let corrections = corrections(original, context.store().log_page(&room.jid, &later).await?);
+    let corrections = find_corrections(original, context.store().log_page(&room.jid, &later).await?);
     let tombstones = corrections
         .iter()
         .filter_map(|it| room.replace_with_tombstone(retraction, it, context.now()))

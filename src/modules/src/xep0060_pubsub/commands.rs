@@ -19,7 +19,7 @@ use super::options::{FORM_TYPE, Options};
 use crate::entity::attribute_or_empty;
 use crate::forms::{self, Setting};
 
-const PREFIX: &str = "pubsub#";
+const FIELD_PREFIX: &str = "pubsub#";
 
 pub(super) fn declare(declarations: &mut Declarations) {
     declarations.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
@@ -33,7 +33,7 @@ pub(super) fn declare(declarations: &mut Declarations) {
     );
     let text = "Edit node. Omitted fields keep their values.";
     declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
-    declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show);
+    declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show_settings);
     declarations.command(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
@@ -46,7 +46,7 @@ pub(super) fn declare(declarations: &mut Declarations) {
         "PUT /domains/{domain}/nodes/{node}/settings/{name}",
         Operator,
         "Change. Changes one of the node's settings.",
-        set,
+        set_setting,
     );
     declarations.command(
         "pubsub.affiliations",
@@ -125,7 +125,7 @@ fn grandchildren(element: &Element) -> impl Iterator<Item = &Element> {
     element.children().flat_map(Element::children)
 }
 
-async fn configuration(call: &Call, node: &Node) -> Result<Form> {
+async fn fetch_config_form(call: &Call, node: &Node) -> Result<Form> {
     let answer = node.send_owner_request(call, false, "configure", None).await?;
     Ok(Form::parse(grandchildren(&answer).next().unwrap_or(&answer))?)
 }
@@ -160,8 +160,8 @@ async fn list(call: Call, ListNodes { domain, listing }: ListNodes) -> Result<Pa
     listing.sort_and_page(rows, |it| it.node.clone())
 }
 
-async fn show(call: Call, node: Node) -> Result<Page<Setting>> {
-    Ok(forms::settings(&configuration(&call, &node).await?, PREFIX, false))
+async fn show_settings(call: Call, node: Node) -> Result<Page<Setting>> {
+    Ok(forms::settings(&fetch_config_form(&call, &node).await?, FIELD_PREFIX, false))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -173,9 +173,9 @@ struct Settings {
     settings: Vec<String>,
 }
 
-fn form(settings: &[String], typed: &Configuration) -> Result<Element> {
-    let form = forms::merge(forms::parse_setting_lines(FORM_TYPE, PREFIX, settings)?, typed.fields())?;
-    forms::check_names(&form, &Options::default().to_form(FormKind::Form), PREFIX)?;
+fn build_config_form(settings: &[String], typed: &Configuration) -> Result<Element> {
+    let form = forms::merge(forms::parse_setting_lines(FORM_TYPE, FIELD_PREFIX, settings)?, typed.fields())?;
+    forms::check_names(&form, &Options::default().to_form(FormKind::Form), FIELD_PREFIX)?;
     Ok(form.to_element())
 }
 
@@ -188,7 +188,7 @@ struct Details {
 }
 
 async fn get(call: Call, target: Node) -> Result<Details> {
-    Ok(Details { configuration: Configuration::read(&configuration(&call, &target).await?), target })
+    Ok(Details { configuration: Configuration::read(&fetch_config_form(&call, &target).await?), target })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -205,18 +205,18 @@ async fn create(
     NewNode { details: Details { target, configuration }, settings }: NewNode,
 ) -> Result<Saved<Details>> {
     let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
-    let configure = Element::new(ns::PUBSUB, "configure").with_child(form(&settings, &configuration)?);
+    let configure = Element::new(ns::PUBSUB, "configure").with_child(build_config_form(&settings, &configuration)?);
     target.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
     saved(format!("Created the node {:?}.", target.node), get(call, target).await?)
 }
 
 async fn update(call: Call, Details { target, configuration }: Details) -> Result<Saved<Details>> {
-    target.send_owner_request(&call, true, "configure", Some(form(&[], &configuration)?)).await?;
+    target.send_owner_request(&call, true, "configure", Some(build_config_form(&[], &configuration)?)).await?;
     saved(format!("Saved the node {:?}.", target.node), get(call, target).await?)
 }
 
 async fn configure(call: Call, Settings { target, settings }: Settings) -> Result<Done> {
-    target.send_owner_request(&call, true, "configure", Some(form(&settings, &Configuration::default())?)).await?;
+    target.send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?)).await?;
     done(format!("Configured the node {:?}.", target.node))
 }
 
@@ -230,7 +230,7 @@ struct OneSetting {
     value: Option<Prose>,
 }
 
-async fn set(call: Call, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
+async fn set_setting(call: Call, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
     configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
         .await
 }

@@ -48,7 +48,7 @@ impl Transaction<'_> {
             if self.access(context, name, from).await? != Access::NeedsApproval {
                 self.check_access(context, name, from).await?;
             }
-            return self.info(context, name);
+            return self.node_info(context, name);
         }
         self.check_access(context, name, from).await?;
         let entries = self.unexpired_entries(context, name).await?;
@@ -59,7 +59,7 @@ impl Transaction<'_> {
         Ok(Items { node: Some(name.into()), items: items.collect() }.to_element().with_children(set))
     }
 
-    fn info(&self, context: &Context<'_>, name: &str) -> Result<Element, Refusal> {
+    fn node_info(&self, context: &Context<'_>, name: &str) -> Result<Element, Refusal> {
         let node = self.node(name)?;
         let field = |name: &str, kind, values: Vec<String>| Field {
             kind: Some(kind),

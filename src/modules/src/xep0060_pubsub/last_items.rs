@@ -83,7 +83,7 @@ impl Transaction<'_> {
     /// Drops the cached last items that this transaction makes out of date.
     pub(super) fn invalidate_last_items(&mut self) {
         for (name, node) in &mut self.state.nodes {
-            if self.nodes_changed || self.changed_item_nodes.contains(name) {
+            if self.has_node_changes || self.changed_item_nodes.contains(name) {
                 node.last_item = None;
             }
         }

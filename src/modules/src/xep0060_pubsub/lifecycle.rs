@@ -75,7 +75,7 @@ impl Transaction<'_> {
             last_item: None,
         };
         self.state.nodes.insert(name.to_owned(), node);
-        self.nodes_changed = true;
+        self.has_node_changes = true;
         if creator.bare_str() != self.address.as_str() {
             self.changes.push(Change::DataPut { key: creator_key(creator), value: Default::default() });
             self.change_member(name, creator, |member| member.affiliation = Affiliation::Owner)?;
@@ -114,7 +114,7 @@ impl Transaction<'_> {
         let values = options.is_enabled("deliver_payloads").then(|| options.to_form(FormKind::Result).to_element());
         let is_announced = options.is_enabled("notify_config");
         self.load_index(context, name).await?;
-        self.nodes_changed = true;
+        self.has_node_changes = true;
         self.node_mut(name)?.options = options;
         self.keep_newest(name, max_items)?;
         if is_announced {
@@ -153,9 +153,9 @@ impl Transaction<'_> {
             .await?;
         }
         self.clear(name)?;
-        self.members_changed
+        self.changed_members
             .extend(self.state.nodes.remove(name).into_iter().flat_map(|node| node.members.into_keys()));
-        self.nodes_changed = true;
+        self.has_node_changes = true;
         Ok(())
     }
 }

@@ -87,7 +87,7 @@ impl Pubsub {
 
 /// Registers outcast records as bans, so that they survive the removal of the banned account.
 pub(crate) fn register_bans(hooks: &mut Hooks) {
-    hooks.bans(node::MEMBER_PREFIX, node::is_ban);
+    hooks.bans(node::MEMBER_KEY_PREFIX, node::is_ban);
 }
 
 /// The entity that holds a service's node, for administrators' requests.

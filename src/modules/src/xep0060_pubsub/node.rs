@@ -19,10 +19,10 @@ use super::access::Affiliation;
 use super::options::Options;
 
 pub(crate) const NODES_KEY: &str = "pubsub";
-pub(super) const MEMBER_PREFIX: &str = "pubsub:member:";
+pub(super) const MEMBER_KEY_PREFIX: &str = "pubsub:member:";
 
 pub(super) fn member_key(jid: &Jid) -> String {
-    [MEMBER_PREFIX, jid.bare_str()].concat()
+    [MEMBER_KEY_PREFIX, jid.bare_str()].concat()
 }
 
 /// Whether a stored member record contains only bans.
@@ -138,10 +138,10 @@ impl Node {
 
     /// The approximate memory use.
     pub(super) fn memory_bytes(&self) -> usize {
-        const NODE_BYTES: usize = 1024;
-        const MEMBER_BYTES: usize = 384;
+        const NODE_OVERHEAD_BYTES: usize = 1024;
+        const MEMBER_OVERHEAD_BYTES: usize = 384;
         let index: usize = self.index.iter().flatten().map(|entry| size_of::<ItemEntry>() + entry.key.len()).sum();
-        NODE_BYTES + self.options.bytes() + self.members.len() * MEMBER_BYTES + index + self.last_item_bytes()
+        NODE_OVERHEAD_BYTES + self.options.bytes() + self.members.len() * MEMBER_OVERHEAD_BYTES + index + self.last_item_bytes()
     }
 
     pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {

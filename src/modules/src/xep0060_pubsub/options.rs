@@ -12,9 +12,9 @@ use crate::entity::parse_boolean;
 use crate::refusal::Refusal;
 
 pub(super) const FORM_TYPE: &str = "http://jabber.org/protocol/pubsub#node_config";
-const PREFIX: &str = "pubsub#";
+const FIELD_PREFIX: &str = "pubsub#";
 const TEXT_BYTES_MAX: usize = 1_024;
-const GROUPS_MAX: usize = 64;
+const ROSTER_GROUPS_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
 enum Kind {
@@ -99,10 +99,10 @@ impl Options {
     }
 
     pub(super) fn groups(&self) -> &[String] {
-        self.list("roster_groups_allowed")
+        self.values_of("roster_groups_allowed")
     }
 
-    fn list(&self, name: &str) -> &[String] {
+    fn values_of(&self, name: &str) -> &[String] {
         self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
@@ -126,7 +126,7 @@ impl Options {
             } else {
                 "has an invalid value"
             };
-            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{PREFIX}{name} {reason}."));
+            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{FIELD_PREFIX}{name} {reason}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
                 values => changed.0.insert(name, values),
@@ -140,7 +140,7 @@ impl Options {
         for (name, limit) in [("max_items", limits.items_max), ("max_payload_size", limits.item_bytes_max)] {
             if self.0.contains_key(name) && self.get(name).parse().is_ok_and(|count: u64| count > limit) {
                 return Err(Refusal::from(Condition::NotAcceptable)
-                    .with_text(format!("{PREFIX}{name} can be at most {limit}.")));
+                    .with_text(format!("{FIELD_PREFIX}{name} can be at most {limit}.")));
             }
         }
         Ok(self)
@@ -154,7 +154,7 @@ impl Options {
                 ("max_items", _) => {
                     self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max)
                 }
-                (_, Kind::Texts | Kind::Jids) => self.list(name) == wanted.list(name),
+                (_, Kind::Texts | Kind::Jids) => self.values_of(name) == wanted.values_of(name),
                 _ => self.get(name) == wanted.get(name),
             });
             if !is_met {
@@ -179,7 +179,7 @@ impl Options {
                 Kind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
             };
             let values = match option_kind {
-                Kind::Texts | Kind::Jids => self.list(name).to_vec(),
+                Kind::Texts | Kind::Jids => self.values_of(name).to_vec(),
                 _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
             };
             let options = choices
@@ -190,7 +190,7 @@ impl Options {
                 kind: Some(field_kind),
                 label: Some((*label).into()),
                 options: options.collect(),
-                ..Field::new(&format!("{PREFIX}{name}"), values)
+                ..Field::new(&format!("{FIELD_PREFIX}{name}"), values)
             }
         };
         FIELDS
@@ -202,13 +202,13 @@ impl Options {
 
     /// Builds the form that is stored, with only the values that differ from the defaults.
     pub(super) fn to_non_default_form(&self) -> Form {
-        let fields = self.0.iter().map(|(name, values)| Field::new(&format!("{PREFIX}{name}"), values.clone()));
+        let fields = self.0.iter().map(|(name, values)| Field::new(&format!("{FIELD_PREFIX}{name}"), values.clone()));
         fields.fold(Form::new(FormKind::Submit), Form::with)
     }
 }
 
 fn field_definition(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'static str)> {
-    let name = field.name.as_deref()?.strip_prefix(PREFIX)?;
+    let name = field.name.as_deref()?.strip_prefix(FIELD_PREFIX)?;
     FIELDS.iter().find(|row| row.0 == name)
 }
 
@@ -221,7 +221,7 @@ fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
     let value = match (kind, &values[..]) {
         (Kind::Jids, all) if all.iter().any(|it| vesta_xmpp::Jid::parse(it).is_err()) => return None,
         (Kind::Texts | Kind::Jids, all) => {
-            return (all.len() <= GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
+            return (all.len() <= ROSTER_GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
         }
         (_, []) => return Some(Vec::new()),
         (Kind::Text, [value]) | (Kind::Count, [value @ "max"]) => (*value).to_owned(),

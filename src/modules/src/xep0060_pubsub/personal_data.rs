@@ -77,7 +77,7 @@ impl Transaction<'_> {
     pub(super) fn erase_creator(&mut self, account: &BareJid) {
         for node in self.state.nodes.values_mut().filter(|node| node.creator == *account) {
             node.creator = self.address.clone();
-            self.nodes_changed = true;
+            self.has_node_changes = true;
         }
     }
 }

@@ -67,7 +67,7 @@ impl Service for Pubsub {
         if matches!((stanza.kind, &outcome), (StanzaType::Iq(_), _) | (StanzaType::Message(_), Err(_))) {
             respond(context, &stanza, outcome);
         }
-        send(context, &notifications);
+        send_notifications(context, &notifications);
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
@@ -91,7 +91,7 @@ impl Service for Pubsub {
         } else {
             Err(Condition::BadRequest.into())
         };
-        send(context, &notifications);
+        send_notifications(context, &notifications);
         Ok(answer?)
     }
 
@@ -108,7 +108,7 @@ impl Service for Pubsub {
     }
 }
 
-fn send(context: &Context<'_>, notifications: &[Notification]) {
+fn send_notifications(context: &Context<'_>, notifications: &[Notification]) {
     for notification in notifications {
         context.count("pubsub", "notified", notification.recipient_count());
         notification.send(context);
@@ -223,10 +223,10 @@ impl Pubsub {
                 let identities = vec![Identity::new("pubsub", "service").with_name("Publish-subscribe")];
                 Ok(Some(Info { identities, features: features.collect(), ..Info::default() }.to_element()))
             }
-            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => self.list(context, from, &payload).await.map(Some),
+            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => self.list_nodes(context, from, &payload).await.map(Some),
             (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
             (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
-                Ok(Some(memberships_result(verb, &memberships(context, from).await?, context.now())))
+                Ok(Some(memberships_result(verb, &load_memberships(context, from).await?, context.now())))
             }
             // The service itself has no nodes, so its empty transaction correctly answers all other requests that name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
@@ -237,8 +237,8 @@ impl Pubsub {
     }
 
     /// §5.2: the nodes that are public or that the requester is a member of, by name.
-    async fn list(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
-        let members: BTreeMap<_, _> = memberships(context, from).await?.into_iter().collect();
+    async fn list_nodes(&self, context: &Context<'_>, from: &Jid, query: &Element) -> Result<Element, Refusal> {
+        let members: BTreeMap<_, _> = load_memberships(context, from).await?.into_iter().collect();
         let mut nodes = Vec::new();
         for (_, value) in values_by_account(context, context.account.jid.domain(), NODES_KEY).await? {
             for node in parse_stored_xml(&value)?.children().map(Node::parse) {
@@ -282,7 +282,7 @@ impl Pubsub {
             *notifications = nodes.commit(context).await?;
             return Ok(());
         }
-        for (name, _) in memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
+        for (name, _) in load_memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
         {
             let marker =
                 Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));
@@ -310,7 +310,7 @@ impl Pubsub {
 }
 
 /// A JID's member records in all nodes of the service, by node name.
-async fn memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
+async fn load_memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
     let mut members = Vec::new();
     for (_, value) in values_by_account(context, context.account.jid.domain(), &member_key(jid)).await? {
         members.extend(parse_stored_xml(&value)?.children().map(Member::parse).collect::<Result<Vec<_>, _>>()?);

@@ -8,7 +8,7 @@ use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::access::Affiliation;
-use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, Subscription, creator_key, item_collection, member_key};
+use super::node::{MEMBER_KEY_PREFIX, Member, NODES_KEY, Node, Subscription, creator_key, item_collection, member_key};
 use super::{Item, Profile};
 use crate::entity::parse_stored_xml;
 
@@ -113,8 +113,8 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeN
         options.fields.iter_mut().for_each(|field| field.label = None);
         nodes.insert(name.clone(), WholeNode { options, items, ..WholeNode::new(&name, node.creator, node.created) });
     }
-    for (key, value) in store.data_with_prefix(owner, MEMBER_PREFIX).await? {
-        let jid = BareJid::parse(&key[MEMBER_PREFIX.len()..])
+    for (key, value) in store.data_with_prefix(owner, MEMBER_KEY_PREFIX).await? {
+        let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])
             .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
         for element in parse_stored_xml(&value)?.children() {
             let (name, member) = Member::parse(element)?;

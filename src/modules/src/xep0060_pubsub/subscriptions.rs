@@ -15,7 +15,7 @@ use crate::entity::parse_boolean;
 use crate::refusal::Refusal;
 
 /// How many resources of one account may be subscribed to a node.
-const RESOURCES_MAX: usize = 16;
+const SUBSCRIPTIONS_PER_MEMBER_MAX: usize = 16;
 
 fn options_form(subscription: Option<&Subscription>) -> Element {
     let field = |name, kind, label: &str, value: Option<String>| Field {
@@ -120,7 +120,7 @@ impl Transaction<'_> {
         self.change_member(name, &subscription.jid.clone(), |member| {
             member.subscriptions.retain(|it| it.jid != subscription.jid && !it.has_expired(context.now()));
             // Evict the oldest full JID: resources are often random, so its session has probably ended.
-            if member.subscriptions.len() >= RESOURCES_MAX {
+            if member.subscriptions.len() >= SUBSCRIPTIONS_PER_MEMBER_MAX {
                 let oldest = member.subscriptions.iter().position(|it| it.jid.is_full());
                 member.subscriptions.remove(oldest.unwrap_or(0));
             }

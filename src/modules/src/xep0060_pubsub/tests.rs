@@ -11,35 +11,35 @@ const SERVICE: &str = "pubsub.example.com";
 const OK: &str = "'result'";
 
 /// Wraps a request in `<pubsub/>`. The prefix `owner:` selects the `pubsub#owner` namespace.
-fn wrap(request: &str) -> String {
+fn wrap_in_pubsub(request: &str) -> String {
     let (namespace, request) =
         request.strip_prefix("owner:").map_or((ns::PUBSUB, request), |rest| (ns::PUBSUB_OWNER, rest));
     format!("<pubsub xmlns='{namespace}'>{request}</pubsub>")
 }
 
 #[track_caller]
-fn set(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
-    assert_iq_response(actor, "set", SERVICE, &wrap(request), pattern)
+fn assert_set(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+    assert_iq_response(actor, "set", SERVICE, &wrap_in_pubsub(request), pattern)
 }
 
 #[track_caller]
-fn get(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
-    assert_iq_response(actor, "get", SERVICE, &wrap(request), pattern)
+fn assert_get(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+    assert_iq_response(actor, "get", SERVICE, &wrap_in_pubsub(request), pattern)
 }
 
-fn create(node: &str, options: &str) -> String {
+fn create_xml(node: &str, options: &str) -> String {
     format!("<create node='{node}'/><configure>{}</configure>", form("pubsub#", options))
 }
 
-fn publish(id: &str) -> String {
+fn publish_xml(id: &str) -> String {
     format!("<publish node='n'><item id='{id}'><entry xmlns='urn:example'>text-{id}</entry></item></publish>")
 }
 
-fn subscribe(name: &str) -> String {
+fn subscribe_xml(name: &str) -> String {
     format!("<subscribe node='n' jid='{name}@example.com'/>")
 }
 
-fn affiliate(name: &str, affiliation: &str) -> String {
+fn affiliation_xml(name: &str, affiliation: &str) -> String {
     format!(
         "owner:<affiliations node='n'><affiliation jid='{name}@example.com' affiliation='{affiliation}'/></affiliations>"
     )
@@ -48,7 +48,7 @@ fn affiliate(name: &str, affiliation: &str) -> String {
 /// Creates the node `n`, and returns its owner Juliet and the unaffiliated user Romeo.
 fn set_up_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
     let pair = online_users(world, ["juliet", "romeo"]);
-    set(&pair[0], &create("n", options), OK);
+    assert_set(&pair[0], &create_xml("n", options), OK);
     pair
 }
 
@@ -101,25 +101,25 @@ fn writing_rules_match_the_specification_row_by_row() {
 fn subscriber_is_notified_of_every_node_event_until_deletion() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "notify_config=1");
-    set(&juliet, &publish("1"), "result id='1'");
-    send_iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    assert_set(&juliet, &publish_xml("1"), "result id='1'");
+    send_iq(&romeo, "set", SERVICE, &wrap_in_pubsub(&subscribe_xml("romeo")));
     assert_receives(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
     world.forget_caches();
     let configure = format!("owner:<configure node='n'>{}</configure>", form("pubsub#", "deliver_payloads=0"));
     for (request, event) in [
-        (publish("2"), "to='romeo@example.com' text-2 !<delay"),
+        (publish_xml("2"), "to='romeo@example.com' text-2 !<delay"),
         ("<retract node='n'><item id='1'/></retract>".into(), "<retract id='1'"),
         (configure, "<configuration"),
-        (publish("3"), "id='3' !text-3"),
+        (publish_xml("3"), "id='3' !text-3"),
         ("owner:<purge node='n'/>".into(), "<purge"),
         ("owner:<delete node='n'><redirect uri='xmpp:new'/></delete>".into(), "<delete xmpp:new"),
     ] {
-        set(&juliet, &request, OK);
+        assert_set(&juliet, &request, OK);
         assert_receives(&romeo, &[event]);
     }
-    get(&romeo, "<items node='n'/>", "item-not-found");
-    set(&juliet, &create("n", ""), OK);
-    get(&romeo, "<subscriptions/>", "result !'n'");
+    assert_get(&romeo, "<items node='n'/>", "item-not-found");
+    assert_set(&juliet, &create_xml("n", ""), OK);
+    assert_get(&romeo, "<subscriptions/>", "result !'n'");
 }
 
 #[test]
@@ -141,12 +141,12 @@ fn each_access_model_admits_only_qualifying_users() {
         ("access_model=roster roster_groups_allowed=Work", "not-in-roster-group", "not-in-roster-group"),
         ("access_model=whitelist", "closed-node", "closed-node"),
     ] {
-        set(&juliet, &create("n", options), OK);
+        assert_set(&juliet, &create_xml("n", options), OK);
         for (actor, name, expected) in [(&romeo, "romeo", for_stranger), (&nurse, "nurse", for_contact)] {
-            get(actor, "<items node='n'/>", expected);
-            set(actor, &subscribe(name), expected);
+            assert_get(actor, "<items node='n'/>", expected);
+            assert_set(actor, &subscribe_xml(name), expected);
         }
-        set(&juliet, "owner:<delete node='n'/>", OK);
+        assert_set(&juliet, "owner:<delete node='n'/>", OK);
         world.forget_received();
     }
 }
@@ -155,11 +155,11 @@ fn each_access_model_admits_only_qualifying_users() {
 fn owner_approves_a_pending_subscription() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "access_model=authorize");
-    set(&romeo, &subscribe("romeo"), "'pending'");
+    assert_set(&romeo, &subscribe_xml("romeo"), "'pending'");
     assert_receives(&juliet, &["subscribe_authorization romeo@example.com"]);
-    set(&romeo, &subscribe("romeo"), "pending-subscription");
-    set(&juliet, &publish("1"), OK);
-    get(&romeo, "<items node='n'/>", "not-subscribed");
+    assert_set(&romeo, &subscribe_xml("romeo"), "pending-subscription");
+    assert_set(&juliet, &publish_xml("1"), OK);
+    assert_get(&romeo, "<items node='n'/>", "not-subscribed");
     let fields = "FORM_TYPE=http://jabber.org/protocol/pubsub#subscribe_authorization pubsub#node=n pubsub#subscriber_jid=romeo@example.com pubsub#allow=true";
     let approval = format!("<message to='{SERVICE}'>{}</message>", form("", fields));
     romeo.sends(&approval);
@@ -172,28 +172,28 @@ fn owner_approves_a_pending_subscription() {
 fn subscriber_who_loses_access_is_no_longer_notified() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "access_model=whitelist");
-    set(&juliet, &affiliate("romeo", "member"), OK);
-    set(&romeo, &subscribe("romeo"), OK);
-    get(&romeo, "<affiliations/>", "'n' 'member'");
-    set(&juliet, &affiliate("romeo", "none"), OK);
-    set(&juliet, &publish("1"), OK);
+    assert_set(&juliet, &affiliation_xml("romeo", "member"), OK);
+    assert_set(&romeo, &subscribe_xml("romeo"), OK);
+    assert_get(&romeo, "<affiliations/>", "'n' 'member'");
+    assert_set(&juliet, &affiliation_xml("romeo", "none"), OK);
+    assert_set(&juliet, &publish_xml("1"), OK);
     romeo.receives_nothing();
-    set(&juliet, &affiliate("romeo", "outcast"), OK);
-    set(&romeo, &subscribe("romeo"), "forbidden");
-    set(&juliet, &affiliate("juliet", "none"), "not-acceptable");
-    get(&juliet, "owner:<affiliations node='n'/>", "'owner' 'outcast'");
+    assert_set(&juliet, &affiliation_xml("romeo", "outcast"), OK);
+    assert_set(&romeo, &subscribe_xml("romeo"), "forbidden");
+    assert_set(&juliet, &affiliation_xml("juliet", "none"), "not-acceptable");
+    assert_get(&juliet, "owner:<affiliations node='n'/>", "'owner' 'outcast'");
 }
 
 #[test]
 fn open_publish_model_forbids_changing_other_publishers_items() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "publish_model=open");
-    set(&juliet, &publish("hers"), OK);
-    set(&romeo, &publish("his"), OK);
-    for request in [&publish("hers"), "<retract node='n'><item id='hers'/></retract>", "owner:<purge node='n'/>"] {
-        set(&romeo, request, "forbidden");
+    assert_set(&juliet, &publish_xml("hers"), OK);
+    assert_set(&romeo, &publish_xml("his"), OK);
+    for request in [&publish_xml("hers"), "<retract node='n'><item id='hers'/></retract>", "owner:<purge node='n'/>"] {
+        assert_set(&romeo, request, "forbidden");
     }
-    set(&romeo, "<retract node='n'><item id='his'/></retract>", OK);
+    assert_set(&romeo, "<retract node='n'><item id='his'/></retract>", OK);
 }
 
 #[test]
@@ -201,18 +201,18 @@ fn newest_items_are_kept_and_paged() {
     let world = world("");
     let [juliet, _] = set_up_node(&world, "max_items=4 item_expire=60");
     for id in ["1", "2", "3", "4", "5", "2"] {
-        set(&juliet, &publish(id), OK);
+        assert_set(&juliet, &publish_xml(id), OK);
     }
     world.forget_caches();
     let page = |set: &str| format!("<items node='n'/><set xmlns='{}'>{set}</set>", ns::RSM);
-    get(&juliet, &page("<max>2</max>"), "text-3 text-4 !text-5 <last>4< <count>4<");
-    get(&juliet, &page("<after>4</after>"), "text-5 text-2 !text-4");
-    get(&juliet, &page("<max>1</max><before/>"), "text-2 !text-5");
-    get(&juliet, &page("<after>1</after>"), "item-not-found");
-    get(&juliet, "<items node='n' max_items='1'/>", "text-2 !text-5");
-    get(&juliet, "<items node='n'><item id='3'/><item id='5'/></items>", "text-3 text-5 !text-4");
+    assert_get(&juliet, &page("<max>2</max>"), "text-3 text-4 !text-5 <last>4< <count>4<");
+    assert_get(&juliet, &page("<after>4</after>"), "text-5 text-2 !text-4");
+    assert_get(&juliet, &page("<max>1</max><before/>"), "text-2 !text-5");
+    assert_get(&juliet, &page("<after>1</after>"), "item-not-found");
+    assert_get(&juliet, "<items node='n' max_items='1'/>", "text-2 !text-5");
+    assert_get(&juliet, "<items node='n'><item id='3'/><item id='5'/></items>", "text-3 text-5 !text-4");
     world.advance(61_000);
-    get(&juliet, "<items node='n'/>", "result !text-");
+    assert_get(&juliet, "<items node='n'/>", "result !text-");
 }
 
 #[test]
@@ -220,16 +220,16 @@ fn subscription_options_mute_and_expire() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "send_last_published_item=on_sub_and_presence");
     let options = |pairs| format!("<options node='n' jid='romeo@example.com'>{}</options>", form("pubsub#", pairs));
-    set(&romeo, &subscribe("romeo"), OK);
-    set(&romeo, &options("deliver=0"), OK);
-    set(&juliet, &publish("1"), OK);
-    set(&romeo, &options("deliver=perhaps"), "invalid-options");
-    set(&romeo, &options("deliver=1"), OK);
+    assert_set(&romeo, &subscribe_xml("romeo"), OK);
+    assert_set(&romeo, &options("deliver=0"), OK);
+    assert_set(&juliet, &publish_xml("1"), OK);
+    assert_set(&romeo, &options("deliver=perhaps"), "invalid-options");
+    assert_set(&romeo, &options("deliver=1"), OK);
     romeo.sends(&format!("<presence to='{SERVICE}'/>"));
     assert_receives(&romeo, &["text-1"]);
-    set(&romeo, &options("expire=1970-01-01T00:00:00Z"), OK);
-    set(&juliet, &publish("2"), OK);
-    get(&romeo, "<subscriptions/>", "result !'n'");
+    assert_set(&romeo, &options("expire=1970-01-01T00:00:00Z"), OK);
+    assert_set(&juliet, &publish_xml("2"), OK);
+    assert_get(&romeo, "<subscriptions/>", "result !'n'");
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "max_payload_size=100");
     let item = |content: &str| format!("<publish node='n'><item>{content}</item></publish>");
-    let with_options = |pairs| format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", pairs));
+    let with_options = |pairs| format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", pairs));
     for (request, expected) in [
         (String::new(), "bad-request"),
         ("<publish/>".into(), "nodeid-required"),
@@ -247,23 +247,23 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
         (item(&format!("<a xmlns='x'>{}</a>", "x".repeat(100))), "payload-too-big"),
         (with_options("access_model=whitelist"), "precondition-not-met"),
         (with_options("unknown=1"), "precondition-not-met"),
-        (create("n", ""), "conflict"),
-        (create("m", "max_items=-1"), "not-acceptable"),
-        (create("m", "max_items=10001"), "not-acceptable 10000"),
-        (create("m", "node_type=collection"), "unsupported collections"),
-        (subscribe("romeo"), "invalid-jid"),
+        (create_xml("n", ""), "conflict"),
+        (create_xml("m", "max_items=-1"), "not-acceptable"),
+        (create_xml("m", "max_items=10001"), "not-acceptable 10000"),
+        (create_xml("m", "node_type=collection"), "unsupported collections"),
+        (subscribe_xml("romeo"), "invalid-jid"),
         ("<unsubscribe node='n' jid='juliet@example.com'/>".into(), "not-subscribed"),
         ("<retract node='n'/>".into(), "item-required"),
         ("<retract node='n'><item id='x'/></retract>".into(), "item-not-found"),
         ("owner:<delete node='m'/>".into(), "item-not-found"),
-        (affiliate("romeo", "king"), "bad-request"),
+        (affiliation_xml("romeo", "king"), "bad-request"),
     ] {
-        set(&juliet, &request, expected);
+        assert_set(&juliet, &request, expected);
     }
-    for request in [publish("1"), "owner:<delete node='n'/>".into(), affiliate("romeo", "owner")] {
-        set(&romeo, &request, "forbidden");
+    for request in [publish_xml("1"), "owner:<delete node='n'/>".into(), affiliation_xml("romeo", "owner")] {
+        assert_set(&romeo, &request, "forbidden");
     }
-    get(&juliet, "<items node='n'/>", "result !id='1'");
+    assert_get(&juliet, "<items node='n'/>", "result !id='1'");
     assert_iq_response(&juliet, "get", SERVICE, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "node='n' !node='m'");
 }
 
@@ -273,27 +273,27 @@ fn quota_errors_state_the_exceeded_limit() {
         "[pubsub]\nnodes_max = 3\nsubscriptions_per_account = 1\nlimits = { nodes_per_account = 2, bytes_max = 150, subscribers_max = 2 }",
     );
     let [juliet, romeo] = set_up_node(&world, "");
-    set(&juliet, &create("o", ""), OK);
-    set(&juliet, &create("p", ""), "max-nodes-exceeded account");
-    set(&juliet, &publish("1"), OK);
-    set(&juliet, &publish("2"), "policy-violation 150");
-    set(&juliet, &publish("1"), OK);
-    send_iq(&romeo, "set", SERVICE, &wrap(&subscribe("romeo")));
+    assert_set(&juliet, &create_xml("o", ""), OK);
+    assert_set(&juliet, &create_xml("p", ""), "max-nodes-exceeded account");
+    assert_set(&juliet, &publish_xml("1"), OK);
+    assert_set(&juliet, &publish_xml("2"), "policy-violation 150");
+    assert_set(&juliet, &publish_xml("1"), OK);
+    send_iq(&romeo, "set", SERVICE, &wrap_in_pubsub(&subscribe_xml("romeo")));
     assert_eq!(received(&romeo).len(), 2);
-    set(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
-    set(&romeo, &create("q", ""), OK);
+    assert_set(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
+    assert_set(&romeo, &create_xml("q", ""), OK);
     let [nurse] = online_users(&world, ["nurse"]);
-    set(&nurse, &subscribe("nurse"), "too-many-subscriptions");
-    set(&nurse, &create("r", ""), "max-nodes-exceeded service");
+    assert_set(&nurse, &subscribe_xml("nurse"), "too-many-subscriptions");
+    assert_set(&nurse, &create_xml("r", ""), "max-nodes-exceeded service");
 }
 
 #[test]
 fn discovery_shows_public_nodes_and_their_items() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "title=News");
-    set(&juliet, &create("secret", "access_model=whitelist"), OK);
-    set(&juliet, &publish("1"), OK);
-    let instant = set(&juliet, "<create/>", "<create node=");
+    assert_set(&juliet, &create_xml("secret", "access_model=whitelist"), OK);
+    assert_set(&juliet, &publish_xml("1"), OK);
+    let instant = assert_set(&juliet, "<create/>", "<create node=");
     let query = |namespace, node: &str| format!("<query xmlns='{namespace}' node='{node}'/>");
     assert_iq_response(
         &romeo,
@@ -311,24 +311,24 @@ fn discovery_shows_public_nodes_and_their_items() {
 fn repeated_publish_stores_one_item() {
     let world = world("");
     let [juliet, _] = set_up_node(&world, "");
-    let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap(&publish("1")));
+    let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap_in_pubsub(&publish_xml("1")));
     juliet.sends(&request);
     juliet.sends_again(&request);
     assert_receives(&juliet, &[OK, OK]);
-    assert_eq!(get(&juliet, "<items node='n'/>", OK).matches("<entry").count(), 1);
+    assert_eq!(assert_get(&juliet, "<items node='n'/>", OK).matches("<entry").count(), 1);
 }
 
 #[test]
 fn reregistered_account_does_not_inherit_node_rights() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "");
-    set(&romeo, &create("his", "access_model=whitelist"), OK);
-    set(&romeo, &affiliate("juliet", "owner").replace("'n'", "'his'"), OK);
+    assert_set(&romeo, &create_xml("his", "access_model=whitelist"), OK);
+    assert_set(&romeo, &affiliation_xml("juliet", "owner").replace("'n'", "'his'"), OK);
     juliet.disconnects();
     world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
     let [successor] = online_users(&world, ["juliet"]);
-    get(&successor, "<items node='n'/>", "item-not-found");
-    get(&successor, "<items node='his'/>", "closed-node");
+    assert_get(&successor, "<items node='n'/>", "item-not-found");
+    assert_get(&successor, "<items node='his'/>", "closed-node");
 }
 
 #[test]
@@ -337,17 +337,17 @@ fn every_registered_option_is_a_valid_precondition() {
     let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
                    publish_node_full=reject collection=";
     let [juliet, _] = set_up_node(&world, options);
-    set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish("1"), form("pubsub#", options)), OK);
-    set(&juliet, &create("m", "purge_offline=1"), "not-acceptable");
+    assert_set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", options)), OK);
+    assert_set(&juliet, &create_xml("m", "purge_offline=1"), "not-acceptable");
 }
 
 #[test]
 fn owners_are_notified_of_subscriptions_with_notify_sub() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "notify_sub=1");
-    set(&romeo, &subscribe("romeo"), OK);
-    set(&romeo, &subscribe("romeo"), OK);
-    set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
+    assert_set(&romeo, &subscribe_xml("romeo"), OK);
+    assert_set(&romeo, &subscribe_xml("romeo"), OK);
+    assert_set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
     assert_receives(&juliet, &["jid='romeo@example.com' subscription='subscribed'", "subscription='none'"]);
 }
 
@@ -358,10 +358,10 @@ fn a_full_node_rejects_or_retracts_as_configured() {
     {
         let world = world("");
         let [juliet, romeo] = set_up_node(&world, &format!("max_items=1 publish_node_full={action}"));
-        set(&romeo, &subscribe("romeo"), OK);
-        set(&juliet, &publish("1"), OK);
+        assert_set(&romeo, &subscribe_xml("romeo"), OK);
+        assert_set(&juliet, &publish_xml("1"), OK);
         world.forget_received();
-        set(&juliet, &publish("2"), answer);
+        assert_set(&juliet, &publish_xml("2"), answer);
         assert_receives(&romeo, notifications);
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, StanzaType, ns}
 use super::Limits;
 use super::access::{self, Access, AccessModel, Affiliation};
 use super::errors::{bad_request, error, presence_subscription_required, unsupported};
-use super::node::{MEMBER_PREFIX, Member, NODES_KEY, Node, member_key};
+use super::node::{MEMBER_KEY_PREFIX, Member, NODES_KEY, Node, member_key};
 use super::notifications::Notification;
 use super::options::{Options, Preset};
 use crate::entity::parse_stored_xml;
@@ -105,8 +105,8 @@ pub(crate) struct Transaction<'p> {
     pub(super) address: BareJid,
     pub(super) state: State,
     pub(super) changes: Vec<Change>,
-    pub(super) nodes_changed: bool,
-    pub(super) members_changed: BTreeSet<BareJid>,
+    pub(super) has_node_changes: bool,
+    pub(super) changed_members: BTreeSet<BareJid>,
     /// The nodes whose items have changed.
     pub(crate) changed_item_nodes: BTreeSet<String>,
     pub(super) notifications: Vec<Notification>,
@@ -116,11 +116,11 @@ impl<'p> Transaction<'p> {
     pub(crate) async fn open(context: &mut Context<'_>, profile: &'p Profile) -> Result<Self, StoreError> {
         let state = match context.account.take_cached::<State>() {
             Some(state) => state,
-            None => load(context, profile).await?,
+            None => load_state(context, profile).await?,
         };
         let address = if profile.is_personal { context.account.jid.clone() } else { context.account.jid.to_domain() };
-        let (changes, nodes_changed, members_changed, changed_item_nodes, notifications) = Default::default();
-        Ok(Self { profile, address, state, changes, nodes_changed, members_changed, changed_item_nodes, notifications })
+        let (changes, has_node_changes, changed_members, changed_item_nodes, notifications) = Default::default();
+        Ok(Self { profile, address, state, changes, has_node_changes, changed_members, changed_item_nodes, notifications })
     }
 
     /// Whether the account has never had a node.
@@ -130,7 +130,7 @@ impl<'p> Transaction<'p> {
 
     /// Stores the list of nodes even if it is empty, so that the account is no longer new.
     pub(crate) fn initialize(&mut self) {
-        self.nodes_changed = true;
+        self.has_node_changes = true;
     }
 
     pub(crate) fn options(&self, node: &str) -> Option<&Options> {
@@ -171,7 +171,7 @@ impl<'p> Transaction<'p> {
             (_, "collection", _) => Err(unsupported("collections")),
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
-        if let Some(before) = before.filter(|_| self.nodes_changed || !self.members_changed.is_empty()) {
+        if let Some(before) = before.filter(|_| self.has_node_changes || !self.changed_members.is_empty()) {
             self.check_growth(context, before).await?;
         }
         Ok(answer)
@@ -179,11 +179,11 @@ impl<'p> Transaction<'p> {
 
     /// Writes the changes, and returns the notifications to send.
     pub(crate) async fn commit(mut self, context: &mut Context<'_>) -> Result<Vec<Notification>, StoreError> {
-        if !self.profile.is_personal && self.nodes_changed && self.state.nodes.is_empty() {
+        if !self.profile.is_personal && self.has_node_changes && self.state.nodes.is_empty() {
             context.remove_entity().await?;
             return Ok(self.notifications);
         }
-        for jid in &self.members_changed {
+        for jid in &self.changed_members {
             let nodes =
                 self.state.nodes.iter().filter_map(|(name, node)| Some(node.members.get(jid)?.to_element(name)));
             let (key, record) = (member_key(jid), Element::new("", "member").with_children(nodes));
@@ -193,7 +193,7 @@ impl<'p> Transaction<'p> {
                 Change::DataPut { key, value: record.to_bytes("") }
             });
         }
-        if self.nodes_changed {
+        if self.has_node_changes {
             let nodes = self.state.nodes.iter().map(|(name, node)| node.to_element(name));
             self.changes.push(Change::DataPut {
                 key: NODES_KEY.into(),
@@ -213,7 +213,7 @@ impl<'p> Transaction<'p> {
 
     /// Ends the transaction without writing. The cache is kept if nothing was changed.
     pub(crate) fn close(self, context: &mut Context<'_>) {
-        if self.changes.is_empty() && !self.nodes_changed && self.members_changed.is_empty() {
+        if self.changes.is_empty() && !self.has_node_changes && self.changed_members.is_empty() {
             self.cache(context);
         }
     }
@@ -357,13 +357,13 @@ impl<'p> Transaction<'p> {
         } else {
             node.members.insert(bare.clone(), member);
         }
-        self.nodes_changed |= node.members.is_empty() != was_empty;
-        self.members_changed.insert(bare);
+        self.has_node_changes |= node.members.is_empty() != was_empty;
+        self.changed_members.insert(bare);
         Ok(())
     }
 }
 
-async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, StoreError> {
+async fn load_state(context: &mut Context<'_>, profile: &Profile) -> Result<State, StoreError> {
     let value = if profile.is_personal {
         context.data(NODES_KEY).await?
     } else {
@@ -374,8 +374,8 @@ async fn load(context: &mut Context<'_>, profile: &Profile) -> Result<State, Sto
     let list = parse_stored_xml(&value)?;
     let mut nodes: BTreeMap<_, _> = list.children().map(Node::parse).collect::<Result<_, _>>()?;
     if list.children().any(|node| node.attribute("members").is_some()) {
-        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER_PREFIX).await? {
-            let jid = BareJid::parse(&key[MEMBER_PREFIX.len()..])
+        for (key, value) in context.store().data_with_prefix(&context.account.jid, MEMBER_KEY_PREFIX).await? {
+            let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])
                 .map_err(|error| StoreError::Broken(format!("{key}: {error}")))?;
             for member in parse_stored_xml(&value)?.children().map(Member::parse) {
                 let (name, member) = member?;

@@ -5,9 +5,9 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{Element, ns};
 
-pub(super) const CAPS2: &str = "urn:xmpp:caps";
-const HASHES: &str = "urn:xmpp:hashes:2";
-const NOTIFY: &str = "+notify";
+pub(super) const CAPS2_NAMESPACE: &str = "urn:xmpp:caps";
+const HASHES_NAMESPACE: &str = "urn:xmpp:hashes:2";
+const NOTIFY_SUFFIX: &str = "+notify";
 
 /// The capabilities that a presence advertises.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl AdvertisedCaps {
         let version_2 = |element: &Element| {
             let (name, hash) = (element.attribute("algo")?, element.text().trim().to_owned());
             Some(Self {
-                node: format!("{CAPS2}#{name}.{hash}"),
+                node: format!("{CAPS2_NAMESPACE}#{name}.{hash}"),
                 is_version_2: true,
                 function: hash_function(name),
                 hash,
@@ -48,7 +48,7 @@ impl AdvertisedCaps {
                 hash,
             })
         });
-        let hashes = parent.child(CAPS2, "c").into_iter().flat_map(Element::children).filter_map(version_2);
+        let hashes = parent.child(CAPS2_NAMESPACE, "c").into_iter().flat_map(Element::children).filter_map(version_2);
         hashes.chain(version_1).min_by_key(|it| it.function.is_none())
     }
 
@@ -76,8 +76,8 @@ pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
     });
     let version_2 = hash_input_v2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
         (
-            Element::new(CAPS2, "c").with_child(Element::new(HASHES, "hash").with("algo", "sha-256").with_text(&hash)),
-            format!("{CAPS2}#sha-256.{hash}"),
+            Element::new(CAPS2_NAMESPACE, "c").with_child(Element::new(HASHES_NAMESPACE, "hash").with("algo", "sha-256").with_text(&hash)),
+            format!("{CAPS2_NAMESPACE}#sha-256.{hash}"),
         )
     });
     version_1.into_iter().chain(version_2).collect()
@@ -85,7 +85,7 @@ pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
 
 /// The PEP nodes for which `info` has a `+notify` feature.
 pub(super) fn interests(info: &Info) -> impl Iterator<Item = &str> {
-    info.features.iter().filter_map(|feature| feature.strip_suffix(NOTIFY))
+    info.features.iter().filter_map(|feature| feature.strip_suffix(NOTIFY_SUFFIX))
 }
 
 fn sorted<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
@@ -131,7 +131,7 @@ fn hash_input_v1(info: &Info) -> Option<String> {
     // The hash input does not delimit its sections, so a response could move a feature into another section and keep the hash. Such a
     // response must not reach the shared cache.
     let hides_notify_feature =
-        identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY));
+        identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY_SUFFIX));
     let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
     let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !hides_notify_feature;
     let parts: Vec<&str> = identity_parts.iter().map(String::as_str).chain(features).chain(form_parts).collect();

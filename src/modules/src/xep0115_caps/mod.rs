@@ -34,7 +34,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const VERSION_2: Spec = Spec {
+const CAPS2_SPEC: Spec = Spec {
     number: 390,
     title: "Entity Capabilities 2.0",
     version: "0.3.2",
@@ -43,15 +43,15 @@ const VERSION_2: Spec = Spec {
     note: "SHA-256 and SHA-512",
 };
 
-const SOFTWARE: &str = "urn:vesta:server";
+const SERVER_CAPS_NODE: &str = "urn:vesta:server";
 const KEY_PREFIX: &str = "caps:";
-const TIMEOUT: Duration = Duration::from_secs(30);
+const DISCO_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of hashes in a router's cache, which is emptied when it is full.
 const CACHED_HASHES_MAX: usize = 4_096;
 /// Maximum number of hashes that one account stores in the database.
 const STORED_HASHES_MAX: usize = 8;
-const NODES_MAX: usize = 128;
-const NODE_BYTES_MAX: usize = 256;
+const NOTIFY_NODES_MAX: usize = 128;
+const NODE_NAME_BYTES_MAX: usize = 256;
 
 /// The PEP nodes from which a session wants notifications (its `+notify` features).
 pub(crate) type Interests = Arc<BTreeSet<String>>;
@@ -73,7 +73,7 @@ pub struct Capabilities {
 
 /// The account's sessions that advertise capabilities.
 #[derive(Default)]
-struct Sessions(Vec<SessionCaps>);
+struct SessionCapsList(Vec<SessionCaps>);
 
 struct SessionCaps {
     session: u64,
@@ -89,14 +89,14 @@ impl Module for Capabilities {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, VERSION_2]
+        &[SPEC, CAPS2_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.server.feature(ns::CAPS).feature(hashes::CAPS2);
+        hooks.server.feature(ns::CAPS).feature(hashes::CAPS2_NAMESPACE);
         // This module is the last in the list, so the server's features are complete.
         let Ok(info) = Info::parse(&xep0030_disco::info(&hooks.server)) else { return };
-        let (features, nodes): (Vec<_>, _) = hashes::advertise(SOFTWARE, &info).into_iter().unzip();
+        let (features, nodes): (Vec<_>, _) = hashes::advertise(SERVER_CAPS_NODE, &info).into_iter().unzip();
         features.into_iter().for_each(|feature| hooks.stream_feature(feature));
         hooks.nodes.push(Arc::new(ServerCapsNodes(nodes)));
     }
@@ -125,13 +125,13 @@ fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
 }
 
 fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a SessionCaps> {
-    context.account.cached::<Sessions>()?.0.iter().find(|cached_caps| cached_caps.session == session)
+    context.account.cached::<SessionCapsList>()?.0.iter().find(|cached_caps| cached_caps.session == session)
 }
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
 fn set_session_caps(context: &mut Context<'_>, session: u64, cached_caps: Option<SessionCaps>) {
     let Some(mut sessions) =
-        context.account.take_cached::<Sessions>().or_else(|| cached_caps.as_ref().map(|_| Sessions::default()))
+        context.account.take_cached::<SessionCapsList>().or_else(|| cached_caps.as_ref().map(|_| SessionCapsList::default()))
     else {
         return;
     };
@@ -164,7 +164,7 @@ impl Capabilities {
         listener: Arc<dyn InterestListener>,
     ) -> bool {
         if session_caps(context, session.key.number).is_none() {
-            self.resolve(context, session, Interests::default(), listener).await;
+            self.resolve_interests(context, session, Interests::default(), listener).await;
         }
         session_caps(context, session.key.number).is_some_and(|cached_caps| cached_caps.interests.contains(node))
     }
@@ -182,13 +182,13 @@ impl Capabilities {
             return;
         }
         let before = before.map(|cached_caps| cached_caps.interests.clone()).unwrap_or_default();
-        if let Some(current_interests) = self.resolve(context, session, before.clone(), listener.clone()).await {
+        if let Some(current_interests) = self.resolve_interests(context, session, before.clone(), listener.clone()).await {
             listener.on_session_interests(context, session, current_interests.difference(&before).collect()).await;
         }
     }
 
     /// Looks up a session's capabilities, or asks its client.
-    async fn resolve(
+    async fn resolve_interests(
         self: &Arc<Self>,
         context: &mut Context<'_>,
         session: &Session,
@@ -207,7 +207,7 @@ impl Capabilities {
             let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
             let handler = Arc::new(CapsQuery { caps: self.clone(), session: number, advertised, listener });
             context.count("caps", "queried", 1);
-            context.request(IqType::Get, session.jid.clone().into(), &query, TIMEOUT, handler).is_ok()
+            context.request(IqType::Get, session.jid.clone().into(), &query, DISCO_TIMEOUT, handler).is_ok()
         };
         set_session_caps(context, number, is_found_or_requested.then_some(cached_caps));
         found
@@ -247,8 +247,8 @@ impl Capabilities {
 }
 
 fn interests_in(info: &Info) -> Interests {
-    let nodes = hashes::interests(info).filter(|node| node.len() <= NODE_BYTES_MAX && !node.contains(['\n', '\r']));
-    Interests::new(nodes.take(NODES_MAX).map(str::to_owned).collect())
+    let nodes = hashes::interests(info).filter(|node| node.len() <= NODE_NAME_BYTES_MAX && !node.contains(['\n', '\r']));
+    Interests::new(nodes.take(NOTIFY_NODES_MAX).map(str::to_owned).collect())
 }
 
 /// A pending disco#info query to a session.

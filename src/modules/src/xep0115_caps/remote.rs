@@ -9,11 +9,11 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::hashes::AdvertisedCaps;
-use super::{Capabilities, InterestListener, Interests, KEY_PREFIX, TIMEOUT, interests_in};
+use super::{Capabilities, InterestListener, Interests, KEY_PREFIX, DISCO_TIMEOUT, interests_in};
 use crate::entity::hash_name;
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
-const RESOURCES_MAX: usize = 1_024;
+const TRACKED_RESOURCES_MAX: usize = 1_024;
 
 /// Each available resource with its disco node, and its interests once they are known.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl RemoteCapsTracker {
     async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
             let is_new =
-                resources.get(resource).map_or(resources.len() < RESOURCES_MAX, |(node, _)| *node != advertised.node);
+                resources.get(resource).map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised.node);
             if is_new {
                 resources.insert(resource.clone(), (advertised.node.clone(), None));
             }
@@ -67,7 +67,7 @@ impl RemoteCapsTracker {
         }
         let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
         let handler = Arc::new(CapsQuery { tracker: self.clone(), resource: resource.clone(), advertised });
-        if context.request(IqType::Get, resource.clone(), &query, TIMEOUT, handler).is_err() {
+        if context.request(IqType::Get, resource.clone(), &query, DISCO_TIMEOUT, handler).is_err() {
             update_resources(context, |resources| resources.remove(resource));
         }
     }

@@ -60,7 +60,7 @@ fn steps(
 /// The messages that Romeo has sent and those that Juliet has received, by number.
 struct Conversation {
     /// Each message's kind, and whether it went to the full JID.
-    sent: Vec<(Kind, bool)>,
+    sent_messages: Vec<(Kind, bool)>,
     /// The kind of message whose order is checked.
     ordered_kind: Kind,
     seen: BTreeSet<usize>,
@@ -71,8 +71,8 @@ impl Conversation {
     /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
     fn record_delivery(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.seen_in_session.insert(number), "message {} was delivered twice in one session", number);
-        if self.seen.insert(number) && self.sent[number].0 == self.ordered_kind {
-            let later = self.seen.range(number + 1..).find(|other| self.sent[**other] == self.sent[number]);
+        if self.seen.insert(number) && self.sent_messages[number].0 == self.ordered_kind {
+            let later = self.seen.range(number + 1..).find(|other| self.sent_messages[**other] == self.sent_messages[number]);
             prop_assert_eq!(later, None, "a later message was delivered before message {}", number);
         }
         Ok(())
@@ -104,13 +104,13 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
         world.set_slow();
     }
     let mut conversation =
-        Conversation { sent: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
+        Conversation { sent_messages: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
     let mut juliet: Option<Actor<'_>> = None;
     for step in steps {
         match (*step, juliet) {
             (Step::Send { kind, to_resource }, _) => {
-                let number = conversation.sent.len();
-                conversation.sent.push((kind, to_resource));
+                let number = conversation.sent_messages.len();
+                conversation.sent_messages.push((kind, to_resource));
                 let to = if to_resource { "juliet@example.com/balcony" } else { "juliet@example.com" };
                 let hint = match kind {
                     Kind::Archived => "",
@@ -146,7 +146,7 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
     }
     prop_assert_eq!(
         conversation.seen,
-        (0..conversation.sent.len()).collect::<BTreeSet<_>>(),
+        (0..conversation.sent_messages.len()).collect::<BTreeSet<_>>(),
         "a message was never delivered"
     );
     romeo.receives_nothing();

@@ -41,7 +41,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The XEP for the delay stamps on offline messages.
-const DELAYED_DELIVERY: Spec = Spec {
+const DELAYED_DELIVERY_SPEC: Spec = Spec {
     number: 203,
     title: "Delayed Delivery",
     version: "2.0",
@@ -51,7 +51,7 @@ const DELAYED_DELIVERY: Spec = Spec {
 };
 
 /// The XEP for senders' storage hints.
-const PROCESSING_HINTS: Spec = Spec {
+const PROCESSING_HINTS_SPEC: Spec = Spec {
     number: 334,
     title: "Message Processing Hints",
     version: "1.0.0",
@@ -138,7 +138,7 @@ impl Module for OfflineMessages {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, DELAYED_DELIVERY, PROCESSING_HINTS]
+        &[SPEC, DELAYED_DELIVERY_SPEC, PROCESSING_HINTS_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {

@@ -213,7 +213,7 @@ fn world_with_archive() -> World {
 }
 
 /// The bodies of the messages that a session has received.
-fn bodies(actor: &Actor<'_>) -> Vec<String> {
+fn received_bodies(actor: &Actor<'_>) -> Vec<String> {
     let body = |stanza: Envelope| {
         let element = stanza.to_element().expect("XML");
         element.child(ns::CLIENT, "body").map(|body| body.text())
@@ -231,7 +231,7 @@ fn messages_arriving_after_a_mam_query_are_flushed() {
     juliet.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
     romeo.sends(&message("juliet@example.com", "<body>later</body>"));
     juliet.sends("<presence/>");
-    assert_eq!(bodies(&juliet), ["later"]);
+    assert_eq!(received_bodies(&juliet), ["later"]);
 }
 
 /// A client that queries only the last hour has not read the older messages.
@@ -252,13 +252,13 @@ fn messages_older_than_the_queried_mam_range_are_flushed() {
     };
     juliet.sends(&query_since("2002-09-10T23:30:00Z"));
     juliet.sends("<presence/>");
-    assert_eq!(bodies(&juliet), ["old", "new"]);
+    assert_eq!(received_bodies(&juliet), ["old", "new"]);
     juliet.disconnects();
     romeo.sends(&message("juliet@example.com", "<body>next</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends(&query_since("2002-09-11T00:00:00Z"));
     juliet.sends("<presence/>");
-    assert_eq!(bodies(&juliet), [""; 0], "no older offline message remains");
+    assert_eq!(received_bodies(&juliet), [""; 0], "no older offline message remains");
 }
 
 /// RFC 6121 §8.5.3.1: a resource with negative priority never gets offline messages, so direct delivery cannot reorder them.
@@ -269,7 +269,7 @@ fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let bot = log_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
     romeo.sends(&message("juliet@example.com", "<body>for whoever takes it</body>"));
     romeo.sends(&message("juliet@example.com/bot", "<body>for the bot</body>"));
-    assert_eq!(bodies(&bot), ["for the bot"]);
+    assert_eq!(received_bodies(&bot), ["for the bot"]);
 }
 
 /// A client's clock may be ahead. Messages that arrive after a query for a future time do not count as read.
@@ -286,7 +286,7 @@ fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
     juliet.sends("<presence/>");
     world.advance(1_000);
     romeo.sends(&message("juliet@example.com", "<body>now</body>"));
-    assert_eq!(bodies(&juliet), ["now"]);
+    assert_eq!(received_bodies(&juliet), ["now"]);
 }
 
 /// RFC 6120 §10.1: a request is processed after the client's earlier stanzas, and still belongs to that client's session.
@@ -317,7 +317,7 @@ fn unstorable_message_is_delivered_immediately_during_a_flush() {
     romeo.sends(&message("juliet@example.com", "<body>2</body>"));
     romeo.sends(&message("juliet@example.com", "<body>now or never</body><no-store xmlns='urn:xmpp:hints'/>"));
     romeo.receives_nothing();
-    assert_eq!(bodies(&juliet), ["now or never", "1", "2"]);
+    assert_eq!(received_bodies(&juliet), ["now or never", "1", "2"]);
 }
 
 /// One device has read the archive while offline messages are still being flushed to the other.
@@ -333,8 +333,8 @@ fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
     desktop.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
     desktop.sends("<presence/>");
     while desktop.takes().is_some() {}
-    assert_eq!(bodies(&phone), ["1"]);
-    assert_eq!(bodies(&desktop), [""; 0]);
+    assert_eq!(received_bodies(&phone), ["1"]);
+    assert_eq!(received_bodies(&desktop), [""; 0]);
 }
 
 /// A client reads its archive page by page before it sends presence.
@@ -358,7 +358,7 @@ fn messages_read_by_paged_mam_queries_are_not_flushed() {
     }
     romeo.sends(&message("juliet@example.com", "<body>5</body>"));
     juliet.sends("<presence/>");
-    assert_eq!(bodies(&juliet), ["5"]);
+    assert_eq!(received_bodies(&juliet), ["5"]);
 }
 
 /// F11: a message that needs no storage is delivered while the store is unavailable.
@@ -372,7 +372,7 @@ fn unstored_message_is_delivered_while_offline_messages_are_unreadable() {
     world.store().set_unavailable(true);
     juliet.sends("<presence/>");
     romeo.sends(&message("juliet@example.com", "<body>fleeting</body><no-store xmlns='urn:xmpp:hints'/>"));
-    assert_eq!(bodies(&juliet), ["fleeting"]);
+    assert_eq!(received_bodies(&juliet), ["fleeting"]);
     world.store().set_unavailable(false);
     romeo.receives_nothing();
 }
@@ -390,7 +390,7 @@ fn offline_messages_are_flushed_when_the_store_recovers() {
     world.store().set_unavailable(true);
     juliet.sends("<presence/>");
     world.store().set_unavailable(false);
-    assert_eq!(bodies(&juliet), ["1"]);
+    assert_eq!(received_bodies(&juliet), ["1"]);
 }
 
 /// F11: a new leader does not query an unavailable store for offline messages, because all stanzas to the account would wait for the
@@ -408,7 +408,7 @@ fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     juliet.sends("<presence/>");
     romeo.sends(&message("juliet@example.com", "<body>Hi</body>"));
     assert!(!world.store().take_calls().contains(&"log_state"));
-    assert_eq!(bodies(&juliet), ["Hi"]);
+    assert_eq!(received_bodies(&juliet), ["Hi"]);
     romeo.receives_nothing();
 }
 
@@ -428,9 +428,9 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     romeo.sends_again(&second);
     world.forget_caches();
     romeo.sends_again(&second);
-    assert_eq!(bodies(&juliet), ["1", "2"]);
+    assert_eq!(received_bodies(&juliet), ["1", "2"]);
     romeo.sends_again(&second);
-    assert_eq!(bodies(&juliet), [""; 0]);
+    assert_eq!(received_bodies(&juliet), [""; 0]);
 }
 
 /// RFC 6121 §8.5.3.1. Messages are ordered per address (P3), so offline messages to the bare JID do not delay those to a full JID.
@@ -451,15 +451,15 @@ fn resource_without_presence_gets_messages_to_its_full_jid() {
         send("", "last");
         send("/bot", "command");
         let early = numbers().map(|number| format!("early {number}"));
-        assert_eq!(bodies(&bot), early.chain(["command".into()]).collect::<Vec<_>>());
+        assert_eq!(received_bodies(&bot), early.chain(["command".into()]).collect::<Vec<_>>());
 
         world.store().take_calls();
         send("/bot", "another command");
-        assert_eq!(bodies(&bot), ["another command"]);
+        assert_eq!(received_bodies(&bot), ["another command"]);
         assert!(!world.store().take_calls().contains(&"log_page"), "the offline messages are searched once");
 
         bot.sends("<presence/>");
-        assert_eq!(bodies(&bot), numbers().chain(["last".into()]).collect::<Vec<_>>());
+        assert_eq!(received_bodies(&bot), numbers().chain(["last".into()]).collect::<Vec<_>>());
     }
 }
 

@@ -13,7 +13,7 @@ use crate::entity::attribute_or_empty;
 use crate::xep0060_pubsub::item_collection;
 
 /// The nodes with OMEMO's device lists.
-const DEVICE_LISTS: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
+const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     declarations.command(
@@ -52,7 +52,7 @@ async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<
     let mut values = Vec::from_iter(
         call.database().data(&account, crate::xep0357_push::KEY).await?.map(|value| ("push", "jid", value)),
     );
-    for list in DEVICE_LISTS {
+    for list in DEVICE_LIST_NODES {
         values.extend(
             call.database()
                 .items(&account, &item_collection(list), 0..=u64::MAX, 1)

@@ -50,7 +50,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const NICKNAMES: Spec = Spec {
+const NICKNAMES_SPEC: Spec = Spec {
     number: 172,
     title: "User Nickname",
     version: "1.1",
@@ -58,7 +58,7 @@ const NICKNAMES: Spec = Spec {
     since: "0.1.1",
     note: "a PEP node",
 };
-const PUBLIC_DATA: Spec = Spec {
+const PUBLIC_DATA_SPEC: Spec = Spec {
     number: 222,
     title: "Persistent Storage of Public Data via PubSub",
     version: "1.0",
@@ -66,7 +66,7 @@ const PUBLIC_DATA: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const PRIVATE_DATA: Spec = Spec {
+const PRIVATE_DATA_SPEC: Spec = Spec {
     number: 223,
     title: "Persistent Storage of Private Data via PubSub",
     version: "1.1.1",
@@ -74,7 +74,7 @@ const PRIVATE_DATA: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const OMEMO: Spec = Spec {
+const OMEMO_SPEC: Spec = Spec {
     number: 384,
     title: "OMEMO Encryption",
     version: "0.9.0",
@@ -117,7 +117,7 @@ impl Module for Pep {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, NICKNAMES, PUBLIC_DATA, PRIVATE_DATA, OMEMO]
+        &[SPEC, NICKNAMES_SPEC, PUBLIC_DATA_SPEC, PRIVATE_DATA_SPEC, OMEMO_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -181,7 +181,7 @@ impl Pep {
             let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
             if let Some(at) = notification.contacts.iter().position(|contact| contact.as_str() == account.as_str()) {
                 notification.contacts.swap_remove(at);
-                self.deliver(context, account, &notification.node, content.clone()).await;
+                self.deliver_event(context, account, &notification.node, content.clone()).await;
             }
             let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
             let remote = notification.contacts.iter().filter(is_remote);
@@ -197,7 +197,7 @@ impl Pep {
     }
 
     /// Delivers a notification to the sessions that want its node.
-    async fn deliver(&self, context: &mut Context<'_>, from: BareJid, node: &str, content: Bytes) {
+    async fn deliver_event(&self, context: &mut Context<'_>, from: BareJid, node: &str, content: Bytes) {
         let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) else { return };
         let mut targets = Vec::new();
         for session in context.sessions().iter().filter(|session| session.available.is_some()) {
@@ -244,7 +244,7 @@ impl Pep {
         }
     }
 
-    async fn process(
+    async fn process_request(
         &self,
         context: &mut Context<'_>,
         request: &IqRequest<'_>,
@@ -279,7 +279,7 @@ fn interest_payload<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
 impl IqResponder for Pep {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>) {
         let mut notifications = Vec::new();
-        let outcome = self.process(context, request, &mut notifications).await;
+        let outcome = self.process_request(context, request, &mut notifications).await;
         respond(context, request.stanza, outcome);
         self.send_notifications(context, notifications).await;
     }
@@ -289,7 +289,7 @@ impl IqResponder for Pep {
 impl Hook<Signal> for Pep {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if signal.name == EVENT_SIGNAL {
-            self.deliver(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
+            self.deliver_event(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
         } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), parse_stored_xml(&signal.body)) {
             let outcome = self
                 .send_last_items(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect())

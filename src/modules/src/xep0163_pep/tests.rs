@@ -8,31 +8,31 @@ use crate::transcript::{assert_iq_response, assert_receives, between, form, onli
 
 const JULIET: &str = "juliet@example.com";
 const OK: &str = "'result'";
-const NICK: &str = "http://jabber.org/protocol/nick";
-const BOOKMARKS: &str = "urn:xmpp:bookmarks:1";
+const NICK_NODE: &str = "http://jabber.org/protocol/nick";
+const BOOKMARKS_NODE: &str = "urn:xmpp:bookmarks:1";
 /// The SHA-1 of "abc".
 const PHOTO_HASH: &str = "a9993e364706816aba3e25717850c26c9cd0d89d";
 const CARD: &str =
     "<vCard xmlns='vcard-temp'><FN>Juliet</FN><PHOTO><TYPE>image/jpeg</TYPE><BINVAL>YW\nJj</BINVAL></PHOTO></vCard>";
 const OLD_BOOKMARKS: &str = "<storage xmlns='storage:bookmarks'><url url='https://example.com/'/><conference jid='ball@rooms.example.com' autojoin='true'><nick>J</nick></conference></storage>";
 
-fn pubsub(request: &str) -> String {
+fn wrap_in_pubsub(request: &str) -> String {
     format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB)
 }
 
 fn publication(node: &str, id: &str, payload: &str, options: &str) -> String {
-    pubsub(&format!(
+    wrap_in_pubsub(&format!(
         "<publish node='{node}'><item id='{id}'>{payload}</item></publish><publish-options>{}</publish-options>",
         form("pubsub#", options)
     ))
 }
 
 fn nick_publication(name: &str, options: &str) -> String {
-    publication(NICK, "current", &format!("<nick xmlns='{NICK}'>{name}</nick>"), options)
+    publication(NICK_NODE, "current", &format!("<nick xmlns='{NICK_NODE}'>{name}</nick>"), options)
 }
 
-fn items(node: &str) -> String {
-    pubsub(&format!("<items node='{node}'/>"))
+fn items_request(node: &str) -> String {
+    wrap_in_pubsub(&format!("<items node='{node}'/>"))
 }
 
 fn private_storage_query(content: &str) -> String {
@@ -40,7 +40,7 @@ fn private_storage_query(content: &str) -> String {
 }
 
 /// Sends presence whose hash says that the client wants `claimed`, and answers a query with `answered`. Returns the messages received.
-fn advertise(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
+fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
     let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{claimed}+notify<").as_bytes()));
     actor.sends(&format!("<presence><c xmlns='{}' hash='sha-1' node='app' ver='{hash}'/></presence>", ns::CAPS));
     let mut all = received(actor);
@@ -68,11 +68,11 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     let uninterested = world.online("romeo@example.com/other");
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
-    let last = advertise(&romeo, NICK, NICK);
+    let last = advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     assert!(last.len() == 1 && last[0].contains("Jules") && last[0].contains("<delay"), "{last:?}");
-    assert_eq!((advertise(&stranger, NICK, NICK).len(), advertise(&juliet, NICK, NICK).len()), (0, 1));
+    assert_eq!((advertise_caps(&stranger, NICK_NODE, NICK_NODE).len(), advertise_caps(&juliet, NICK_NODE, NICK_NODE).len()), (0, 1));
     assert_eq!(world.count("caps queried"), 1);
-    assert!(advertise(&romeo, NICK, NICK).is_empty());
+    assert!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).is_empty());
     world.forget_received();
     world.forget_caches();
     send_iq(&juliet, "set", "", &nick_publication("Julie", ""));
@@ -87,8 +87,8 @@ fn caps_answer_with_wrong_hash_is_not_cached_for_other_clients() {
     let world = world("");
     let ([juliet, romeo], [liar]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
-    advertise(&liar, NICK, "other");
-    assert_eq!(advertise(&romeo, NICK, NICK).len(), 1);
+    advertise_caps(&liar, NICK_NODE, "other");
+    assert_eq!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).len(), 1);
     assert_eq!((world.count("caps queried"), world.count("caps unverified")), (2, 1));
 }
 
@@ -97,7 +97,7 @@ fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
     let world = world("");
     let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
-    advertise(&romeo, NICK, NICK);
+    advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     romeo.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
     juliet.sends("<presence type='subscribed' to='romeo@example.com'/>");
     assert_eq!(received(&romeo).iter().filter(|it| it.contains("Jules")).count(), 1);
@@ -111,7 +111,7 @@ fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
 fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
     let world = world("");
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
-    advertise(&romeo, NICK, NICK);
+    advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     world.forget_received();
     assert_iq_response(
         &juliet,
@@ -120,7 +120,7 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
         &nick_publication("Secret", "access_model=whitelist persist_items=true"),
         OK,
     );
-    assert_iq_response(&romeo, "get", JULIET, &items(NICK), "closed-node");
+    assert_iq_response(&romeo, "get", JULIET, &items_request(NICK_NODE), "closed-node");
     assert_iq_response(&juliet, "set", "", &nick_publication("Public", "access_model=open"), "precondition-not-met");
     assert_iq_response(
         &juliet,
@@ -129,7 +129,7 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
         &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"),
         OK,
     );
-    assert_iq_response(&stranger, "get", JULIET, &items("keys"), "<key");
+    assert_iq_response(&stranger, "get", JULIET, &items_request("keys"), "<key");
     assert_iq_response(&stranger, "set", JULIET, &publication("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
     assert_iq_response(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
 }
@@ -148,9 +148,9 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
     );
     let requests = |node: &str| {
         let disco = |namespace| ("get", format!("<query xmlns='{namespace}' node='{node}'/>"));
-        let subscribe = pubsub(&format!("<subscribe node='{node}' jid='tybalt@example.com'/>"));
+        let subscribe = wrap_in_pubsub(&format!("<subscribe node='{node}' jid='tybalt@example.com'/>"));
         [
-            ("get", items(node)),
+            ("get", items_request(node)),
             ("set", subscribe),
             ("set", publication(node, "1", "<x xmlns='x'/>", "")),
             disco(ns::DISCO_INFO),
@@ -164,7 +164,7 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
             assert_iq_response(&stranger, kind, to, &request, pattern).replace(to, "")
         })
     };
-    for node in [NICK, "private", "absent"] {
+    for node in [NICK_NODE, "private", "absent"] {
         assert_eq!(answers(JULIET, node), answers("nobody@example.com", node));
     }
 }
@@ -176,7 +176,7 @@ fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
     assert_iq_response(&juliet, "set", "", &publication("n", "1", "<x xmlns='x'/>", "max_items=max"), OK);
     assert_iq_response(&juliet, "set", "", &publication("n", "2", "<x xmlns='x'/>", ""), "node-full");
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), "max-nodes-exceeded");
-    assert_iq_response(&juliet, "get", "", &items("n"), "id='1' !id='2'");
+    assert_iq_response(&juliet, "get", "", &items_request("n"), "id='1' !id='2'");
 }
 
 #[test]
@@ -188,10 +188,10 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
         &romeo,
         "get",
         JULIET,
-        &items("urn:xmpp:avatar:metadata"),
+        &items_request("urn:xmpp:avatar:metadata"),
         &format!("{PHOTO_HASH} bytes='3' image/jpeg"),
     );
-    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:avatar:data"), "YWJj");
+    assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:avatar:data"), "YWJj");
     let id = "b".repeat(40);
     assert_iq_response(
         &juliet,
@@ -217,18 +217,18 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
 fn bookmarks_are_converted_both_ways() {
     let world = world("");
     let [juliet, romeo] = mutual_contacts(&world);
-    advertise(&juliet, BOOKMARKS, BOOKMARKS);
+    advertise_caps(&juliet, BOOKMARKS_NODE, BOOKMARKS_NODE);
     world.forget_received();
     send_iq(&juliet, "set", "", &private_storage_query(OLD_BOOKMARKS));
     assert_receives(&juliet, &["<event id='ball@rooms.example.com' <nick>J", OK]);
     let conference =
-        format!("<conference xmlns='{BOOKMARKS}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>");
+        format!("<conference xmlns='{BOOKMARKS_NODE}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>");
     send_iq(
         &juliet,
         "set",
         "",
         &publication(
-            BOOKMARKS,
+            BOOKMARKS_NODE,
             "tomb@rooms.example.com",
             &conference,
             "max_items=max access_model=whitelist send_last_published_item=never",
@@ -238,12 +238,12 @@ fn bookmarks_are_converted_both_ways() {
         &juliet,
         "set",
         "",
-        &pubsub(&format!("<retract node='{BOOKMARKS}' notify='1'><item id='ball@rooms.example.com'/></retract>")),
+        &wrap_in_pubsub(&format!("<retract node='{BOOKMARKS_NODE}' notify='1'><item id='ball@rooms.example.com'/></retract>")),
     );
     assert_receives(&juliet, &[OK, "Tomb", OK, "<retract"]);
     let expected = "jid='tomb@rooms.example.com' <url !ball@";
     assert_iq_response(&juliet, "get", "", &private_storage_query("<storage xmlns='storage:bookmarks'/>"), expected);
-    assert_iq_response(&juliet, "get", "", &items("storage:bookmarks"), expected);
+    assert_iq_response(&juliet, "get", "", &items_request("storage:bookmarks"), expected);
     send_iq(
         &juliet,
         "set",
@@ -253,7 +253,7 @@ fn bookmarks_are_converted_both_ways() {
         ),
     );
     assert_receives(&juliet, &["Vault <pin", OK]);
-    assert_iq_response(&romeo, "get", JULIET, &items(BOOKMARKS), "closed-node");
+    assert_iq_response(&romeo, "get", JULIET, &items_request(BOOKMARKS_NODE), "closed-node");
 }
 
 #[test]
@@ -264,12 +264,12 @@ fn legacy_photo_and_bookmarks_are_imported_into_pep() {
     assert_iq_response(&before, "set", "", &private_storage_query(OLD_BOOKMARKS), OK);
     new.copy_values(&old, JULIET);
     let [stranger] = online_users(&new, ["tybalt"]);
-    assert_iq_response(&stranger, "get", JULIET, &items("urn:xmpp:avatar:metadata"), PHOTO_HASH);
+    assert_iq_response(&stranger, "get", JULIET, &items_request("urn:xmpp:avatar:metadata"), PHOTO_HASH);
     assert_iq_response(
         &new.online("juliet@example.com/pc"),
         "get",
         "",
-        &items(BOOKMARKS),
+        &items_request(BOOKMARKS_NODE),
         "id='ball@rooms.example.com' autojoin='true'",
     );
 }
@@ -281,7 +281,7 @@ fn displayed_marker_is_published_and_hidden_from_the_contact() {
     let markers = "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/><displayed xmlns='urn:xmpp:mds:displayed:0'><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='s1'/></displayed>";
     juliet.sends(&format!("<message type='chat' to='romeo@example.com'>{markers}</message>"));
     assert_receives(&romeo, &["chat-markers !mds"]);
-    assert_iq_response(&juliet, "get", "", &items("urn:xmpp:mds:displayed:0"), "id='romeo@example.com' id='s1'");
+    assert_iq_response(&juliet, "get", "", &items_request("urn:xmpp:mds:displayed:0"), "id='romeo@example.com' id='s1'");
 }
 
 #[test]
@@ -290,7 +290,7 @@ fn vcard4_requests_are_a_view_of_its_node() {
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     let card = |content| format!("<vcard xmlns='urn:ietf:params:xml:ns:vcard-4.0'>{content}</vcard>");
     assert_iq_response(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), OK);
-    assert_iq_response(&romeo, "get", JULIET, &items("urn:xmpp:vcard4"), "Capulet");
+    assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:vcard4"), "Capulet");
     assert_iq_response(&romeo, "get", JULIET, &card(""), "Capulet");
     assert_iq_response(&stranger, "get", JULIET, &card(""), "result !Capulet");
 }
@@ -350,8 +350,8 @@ fn bookmark_conversion_preserves_format_specific_fields() {
     let [juliet] = online_users(&world, ["juliet"]);
     let native = |name: &str| {
         let extensions = "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>";
-        let conference = format!("<conference xmlns='{BOOKMARKS}' name='{name}'>{extensions}</conference>");
-        publication(BOOKMARKS, "tomb@rooms.example.com", &conference, "")
+        let conference = format!("<conference xmlns='{BOOKMARKS_NODE}' name='{name}'>{extensions}</conference>");
+        publication(BOOKMARKS_NODE, "tomb@rooms.example.com", &conference, "")
     };
     assert_iq_response(&juliet, "set", "", &native("Tomb"), OK);
     let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
@@ -366,7 +366,7 @@ fn bookmark_conversion_preserves_format_specific_fields() {
         &juliet,
         "get",
         "",
-        &items(BOOKMARKS),
+        &items_request(BOOKMARKS_NODE),
         "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>",
     );
     assert_iq_response(&juliet, "set", "", &native("Vault"), OK);
@@ -381,7 +381,7 @@ fn bookmark_conversion_preserves_format_specific_fields() {
 
 /// Logs Romeo in with another resource, and returns the last items that he gets.
 fn last_nicks(world: &World, resource: &str) -> String {
-    advertise(&world.connect(&format!("romeo@example.com/{resource}")), NICK, NICK).concat()
+    advertise_caps(&world.connect(&format!("romeo@example.com/{resource}")), NICK_NODE, NICK_NODE).concat()
 }
 
 #[test]
@@ -409,9 +409,9 @@ fn cached_last_item_follows_publications_options_retractions_and_expiry() {
         assert!(last_nicks(&world, name).contains(&format!(">{name}<")));
     }
     let options = form("pubsub#", "deliver_payloads=0");
-    change(&format!("<pubsub xmlns='{}'><configure node='{NICK}'>{options}</configure></pubsub>", ns::PUBSUB_OWNER));
+    change(&format!("<pubsub xmlns='{}'><configure node='{NICK_NODE}'>{options}</configure></pubsub>", ns::PUBSUB_OWNER));
     assert!(last_nicks(&world, "a").contains("<item id='current'/>"));
-    change(&pubsub(&format!("<retract node='{NICK}'><item id='current'/></retract>")));
+    change(&wrap_in_pubsub(&format!("<retract node='{NICK_NODE}'><item id='current'/></retract>")));
     assert_eq!(last_nicks(&world, "b"), "");
     change(&nick_publication("J", ""));
     assert_ne!(last_nicks(&world, "c"), "");

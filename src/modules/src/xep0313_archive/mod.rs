@@ -37,7 +37,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The XEP for paging.
-const RESULT_SETS: Spec = Spec {
+const RESULT_SETS_SPEC: Spec = Spec {
     number: 59,
     title: "Result Set Management",
     version: "1.0.1",
@@ -47,7 +47,7 @@ const RESULT_SETS: Spec = Spec {
 };
 
 /// The XEP for wrapping messages in results.
-const FORWARDING: Spec = Spec {
+const FORWARDING_SPEC: Spec = Spec {
     number: 297,
     title: "Stanza Forwarding",
     version: "1.0",
@@ -57,7 +57,7 @@ const FORWARDING: Spec = Spec {
 };
 
 /// The XEP for the ids of archived messages.
-const STANZA_IDS: Spec = Spec {
+const STANZA_IDS_SPEC: Spec = Spec {
     number: 359,
     title: "Unique and Stable Stanza IDs",
     version: "0.7.0",
@@ -67,7 +67,7 @@ const STANZA_IDS: Spec = Spec {
 };
 
 /// The XEP for archiving preferences.
-const PREFERENCES: Spec = Spec {
+const PREFERENCES_SPEC: Spec = Spec {
     number: 441,
     title: "Message Archive Management Preferences",
     version: "0.2.0",
@@ -125,7 +125,7 @@ impl Default for Config {
 }
 
 /// The upper limit of messages per page, so that a page fits into a session's outbox.
-const PAGE_MAX: u32 = 500;
+const PAGE_MESSAGES_MAX: u32 = 500;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Sets the retention of a host's archives, including those of its rooms, to `days`. 0 keeps messages forever.
@@ -176,13 +176,13 @@ impl Module for Archive {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, RESULT_SETS, FORWARDING, STANZA_IDS, PREFERENCES]
+        &[SPEC, RESULT_SETS_SPEC, FORWARDING_SPEC, STANZA_IDS_SPEC, PREFERENCES_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.account.feature(ns::ARCHIVE).feature(ns::ARCHIVE_EXTENDED).feature(ns::STANZA_ID);
         if self.config.is_searchable {
-            hooks.account.feature(pages::FULL_TEXT);
+            hooks.account.feature(pages::FULL_TEXT_FEATURE);
         }
         set_retention(self.config.retention_days, hooks);
         hooks.outbound_message(Order::Records, self.clone());

@@ -21,16 +21,16 @@ use vesta_xmpp::payload::rsm::{self, Position};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
-use super::{Config, PAGE_MAX};
+use super::{Config, PAGE_MESSAGES_MAX};
 
 /// The maximum total size of a page's messages in bytes. A session's outbox holds several such pages. A larger page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// The maximum number of message ids in one query.
-const IDS_MAX: usize = 500;
+const QUERY_IDS_MAX: usize = 500;
 
 /// The disco feature for full-text search (XEP-0431).
-pub(super) const FULL_TEXT: &str = "urn:xmpp:fulltext:0";
+pub(super) const FULL_TEXT_FEATURE: &str = "urn:xmpp:fulltext:0";
 const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 
 /// Answers `<query/>`. Rooms use it too.
@@ -88,7 +88,7 @@ impl IqHandler for QueryHandler {
 impl QueryHandler {
     /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
-        let page_max = config.page_max.clamp(1, PAGE_MAX);
+        let page_max = config.page_max.clamp(1, PAGE_MESSAGES_MAX);
         Self { page_default: config.page_default.clamp(1, page_max), page_max, is_searchable: config.is_searchable }
     }
 
@@ -127,7 +127,7 @@ impl QueryHandler {
         if let Some(text) = text {
             let is_one_page = paging.max != Some(0) && store_query.ids.is_none();
             let search_query = StoredQuery {
-                limit: if is_one_page { store_query.limit + 1 } else { IDS_MAX as u32 },
+                limit: if is_one_page { store_query.limit + 1 } else { QUERY_IDS_MAX as u32 },
                 ..store_query.clone()
             };
             let mut found = context
@@ -139,7 +139,7 @@ impl QueryHandler {
             store_query.ids = Some(found);
         }
         if paging.max == Some(0) {
-            return Ok((Vec::new(), count(context, &store_query).await?));
+            return Ok((Vec::new(), count_only_fin(context, &store_query).await?));
         }
         let (messages, complete) = read_page(context, store_query).await?;
         let archive_id = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
@@ -201,12 +201,12 @@ impl QueryHandler {
         if ids.is_empty() {
             return Ok(());
         }
-        if ids.len() > IDS_MAX {
-            let text = format!("A query can request at most {IDS_MAX} message ids.");
+        if ids.len() > QUERY_IDS_MAX {
+            let text = format!("A query can request at most {QUERY_IDS_MAX} message ids.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let expected_count = ids.len() as u64;
-        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: IDS_MAX as u32, ..unfiltered_query() };
+        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: QUERY_IDS_MAX as u32, ..unfiltered_query() };
         match context.store().log_count(&context.account.jid, &query).await? {
             found if found == expected_count => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),
@@ -277,11 +277,11 @@ async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<Bou
     let ids = context.load_archive_ids().await?;
     Ok(found
         .first()
-        .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: stamp(message) }))
+        .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: archived_at(message) }))
 }
 
 /// XEP-0059 §2.6: returns only the number of matching messages.
-async fn count(context: &Context<'_>, store_query: &StoredQuery) -> Result<Fin, StanzaError> {
+async fn count_only_fin(context: &Context<'_>, store_query: &StoredQuery) -> Result<Fin, StanzaError> {
     let count = context.store().log_count(&context.account.jid, store_query).await?;
     let page = rsm::Page { count: Some(count.try_into().unwrap_or(u32::MAX)), ..rsm::Page::default() };
     Ok(Fin { complete: count == 0, unstable: false, page })
@@ -328,7 +328,7 @@ fn result_message(
     ids: ArchiveIds,
     stanza: Envelope,
 ) -> Envelope {
-    let delay = Some(Delay { from: None, stamp: stamp(message), reason: None });
+    let delay = Some(Delay { from: None, stamp: archived_at(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);
     ArchiveResult { query_id: query.query_id.clone(), id: ids.format(owner, message.id), forwarded }
@@ -340,7 +340,7 @@ fn result_message(
     result
 }
 
-fn stamp(message: &StoredMessage) -> DateTime {
+fn archived_at(message: &StoredMessage) -> DateTime {
     DateTime::from_unix_ms(message.id.arrival_time().0)
 }
 
@@ -350,16 +350,16 @@ fn unfiltered_query() -> StoredQuery {
 
 /// The greatest id whose time is before `instant`, or `None` if there can be no such id.
 fn last_id_before(instant: DateTime) -> Option<StoredId> {
-    let first = StoredId::first_of(timestamp(instant)?);
+    let first = StoredId::first_of(to_timestamp(instant)?);
     first.0.checked_sub(1).map(StoredId)
 }
 
 /// The least id whose time is after `instant`. No id is older than 1970.
 fn first_id_after(instant: DateTime) -> Option<StoredId> {
-    Some(timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_of))
+    Some(to_timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_of))
 }
 
 /// Converts `instant`. Returns `None` if it is before 1970.
-fn timestamp(instant: DateTime) -> Option<Timestamp> {
+fn to_timestamp(instant: DateTime) -> Option<Timestamp> {
     u64::try_from(instant.0).ok().map(Timestamp)
 }

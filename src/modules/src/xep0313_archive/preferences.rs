@@ -44,8 +44,8 @@ pub(super) async fn is_archiving_allowed(
     default: Policy,
     peer: &Jid,
 ) -> Result<bool, StoreError> {
-    load(context).await?;
-    let preferences = cached(context);
+    load_into_cache(context).await?;
+    let preferences = cached_preferences(context);
     let is_in = |list: &[Jid]| list.iter().any(|jid| matches_peer(jid, peer));
     if let Some(preferences) = preferences {
         // XEP-0441 §2: a JID that is in both lists is not archived.
@@ -93,7 +93,7 @@ fn matches_peer(listed: &Jid, peer: &Jid) -> bool {
 }
 
 /// Makes sure that the preferences are cached.
-async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
+async fn load_into_cache(context: &mut Context<'_>) -> Result<(), StoreError> {
     if context.account.cached::<CachedPreferences>().is_some() {
         return Ok(());
     }
@@ -112,7 +112,7 @@ async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn cached<'a>(context: &'a Context<'_>) -> Option<&'a Preferences> {
+fn cached_preferences<'a>(context: &'a Context<'_>) -> Option<&'a Preferences> {
     context.account.cached::<CachedPreferences>().and_then(|cached| cached.0.as_ref())
 }
 
@@ -123,9 +123,9 @@ impl IqHandler for PreferencesHandler {
         if request.is_set() {
             self.set(context, Preferences::parse(&payload)?).await?;
         }
-        load(context).await?;
+        load_into_cache(context).await?;
         let defaults = Preferences { default: self.default, always: Vec::new(), never: Vec::new() };
-        Ok(Some(cached(context).unwrap_or(&defaults).to_element()))
+        Ok(Some(cached_preferences(context).unwrap_or(&defaults).to_element()))
     }
 }
 

@@ -11,7 +11,7 @@ use vesta_management::{Call, Database, Declarations, Result, Role};
 use vesta_xmpp::BareJid;
 
 use super::SUBDOMAIN;
-use super::records::{PREFIX, Record};
+use super::records::{FILE_KEY_PREFIX, Record};
 use crate::entity::{address, hash_name};
 
 pub(crate) fn declare(declarations: &mut Declarations) {
@@ -26,14 +26,14 @@ async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<
         return Ok(Vec::new());
     };
     let mut files = Vec::new();
-    for (_, value) in database.data_with_prefix(&entity, PREFIX).await? {
+    for (_, value) in database.data_with_prefix(&entity, FILE_KEY_PREFIX).await? {
         files.extend(Some(Record::parse(&value)?).filter(|record| record.is_stored));
     }
     Ok(files)
 }
 
 /// The path segments of the account's folder in the file storage.
-fn folder(account: &BareJid) -> Vec<String> {
+fn account_folder(account: &BareJid) -> Vec<String> {
     vec![account.domain().into(), hash_name(account.as_str())]
 }
 
@@ -77,7 +77,7 @@ struct UploadedFiles;
 impl PersonalData for UploadedFiles {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         for Record { id, name, .. } in stored_files(database, account).await? {
-            export.add(ExportPart::File { object: [folder(account), vec![id]].concat(), name }).await?;
+            export.add(ExportPart::File { object: [account_folder(account), vec![id]].concat(), name }).await?;
         }
         Ok(())
     }
@@ -89,7 +89,7 @@ impl PersonalData for UploadedFiles {
     }
 
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
-        let deleted = call.delete_files(&folder(&erasure.account)).await;
+        let deleted = call.delete_files(&account_folder(&erasure.account)).await;
         (erasure.files, erasure.files_left) = (erasure.files + deleted, erasure.files_left.saturating_sub(deleted));
         Ok(())
     }

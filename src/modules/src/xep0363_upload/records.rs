@@ -9,9 +9,9 @@ use vesta_xmpp::{Element, StanzaError};
 use super::{Config, INTERNAL_NAMESPACE};
 use crate::entity::parse_stored_xml;
 
-pub(crate) const PREFIX: &str = "file:";
+pub(crate) const FILE_KEY_PREFIX: &str = "file:";
 /// The time limit for an upload once it has started.
-const TRANSFER_SECONDS: u64 = 6 * 3600;
+const TRANSFER_SECONDS_MAX: u64 = 6 * 3600;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
@@ -66,7 +66,7 @@ impl Record {
 
     pub(super) async fn save(&self, context: &Context<'_>) -> Result<(), StoreError> {
         let value = self.to_element().to_bytes("");
-        context.write(vec![Change::DataPut { key: format!("{PREFIX}{}", self.id), value }]).await
+        context.write(vec![Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value }]).await
     }
 
     /// T43: a slot is bound to its name, size and media type.
@@ -93,7 +93,7 @@ impl Record {
 pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
     context.wait_for_fence().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());
-    for (key, value) in context.store().data_with_prefix(&context.account.jid, PREFIX).await? {
+    for (key, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
         match Record::parse(&value)? {
             record if record.expires_at > now_seconds(context) => live.push(record),
             _ => expired.push(Change::DataRemove { key }),
@@ -108,7 +108,7 @@ pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<Record>,
 /// Answers a connection manager's request about one file.
 pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
     context.wait_for_fence().await?;
-    let key = format!("{PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
+    let key = format!("{FILE_KEY_PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
     let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
     let now = now_seconds(context);
     let mut record = record.filter(|record| record.expires_at > now).ok_or(Condition::ItemNotFound)?;
@@ -122,7 +122,7 @@ pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, 
         "claim" if record.attempt_id.is_none() => {
             record.check_upload(request)?;
             record.attempt_id = Some(attempt_id.ok_or(Condition::BadRequest)?.to_owned());
-            record.expires_at = now + TRANSFER_SECONDS;
+            record.expires_at = now + TRANSFER_SECONDS_MAX;
         }
         // A retransmitted request has already taken effect.
         "claim" | "stored" if is_claimant && (record.is_stored || request.name() == "claim") => return Ok(None),

@@ -20,10 +20,10 @@ use crate::entity::{address, hash_name};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
-const FILES_MAX: usize = 5_000;
+const FILES_PER_ACCOUNT_MAX: usize = 5_000;
 /// The longest file name or media type.
 const NAME_BYTES_MAX: usize = 255;
-const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+const PATH_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// A file's size for the quota. Its name and media type are stored too, so a tiny file counts as their combined length.
 fn counted_bytes(record: &Record) -> u64 {
@@ -47,7 +47,7 @@ impl Service for Upload {
                 self.grant_slot(context, from, &request).await.map(Some)
             }
             (Some(query), _) if query.attribute("node").is_some() => Err(Condition::ItemNotFound.into()),
-            (Some(query), _) if query.is(ns::DISCO_INFO, "query") => Ok(Some(self.info().to_element())),
+            (Some(query), _) if query.is(ns::DISCO_INFO, "query") => Ok(Some(self.disco_info().to_element())),
             (Some(query), _) if query.is(ns::DISCO_ITEMS, "query") => Ok(Some(Items::default().to_element())),
             _ => Err(Condition::ServiceUnavailable.into()),
         };
@@ -92,7 +92,7 @@ impl Service for Upload {
 }
 
 impl Upload {
-    fn info(&self) -> Info {
+    fn disco_info(&self) -> Info {
         let limit = Field::new("max-file-size", [self.config.file_bytes_max.to_string()]);
         Info {
             node: None,
@@ -126,7 +126,7 @@ impl Upload {
         context.create_entity().await?;
         record.save(context).await?;
         context.count("upload", "slot", 1);
-        let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_SEGMENT));
+        let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_ESCAPE_SET));
         let url = format!("{}/upload/{host}/{}/{name}", self.config.url.trim_end_matches('/'), signer.token(file));
         let put = Element::new(ns::HTTP_UPLOAD, "put").with("url", format!("{url}?{}", signer.signature(file)));
         let get = Element::new(ns::HTTP_UPLOAD, "get").with("url", url);
@@ -173,10 +173,10 @@ impl Upload {
     fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {
         let quota = self.config.account_bytes_max;
         let mut total = records.iter().fold(size, |total, record| total.saturating_add(counted_bytes(record)));
-        if total <= quota && records.len() < FILES_MAX {
+        if total <= quota && records.len() < FILES_PER_ACCOUNT_MAX {
             return Ok(());
         }
-        let text = format!("Your quota of {quota} bytes or {FILES_MAX} files is used up.");
+        let text = format!("Your quota of {quota} bytes or {FILES_PER_ACCOUNT_MAX} files is used up.");
         let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
         let mut by_expiry: Vec<_> = records.iter().map(|record| (record.expires_at, counted_bytes(record))).collect();
         by_expiry.sort_unstable();

@@ -12,7 +12,7 @@ fn world_with_uploads(extra_config: &str) -> World {
 }
 
 #[track_caller]
-fn request(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
+fn request_slot(user: &Actor<'_>, attributes: &str, pattern: &str) -> String {
     assert_iq_response(
         user,
         "get",
@@ -33,10 +33,10 @@ struct Slot<'w> {
 
 impl<'w> Slot<'w> {
     fn new(world: &'w World, user: &Actor<'_>) -> Self {
-        let slot = request(user, "filename='a b.png' size='100' content-type='image/png'", "/a%20b.png? <get");
+        let slot = request_slot(user, "filename='a b.png' size='100' content-type='image/png'", "/a%20b.png? <get");
         let token = between(&slot, "https://files.example.com/upload/example.com/", '/').to_owned();
         let signature = between(&slot, ".png?", '\'').to_owned();
-        let file = resolve(world, &token, &signature);
+        let file = resolve_token(world, &token, &signature);
         let file = file.split_once("<file").unwrap().1;
         let [owner, id] = ["owner='", "id='"].map(|name| between(file, name, '\'').to_owned());
         Self { world, token, signature, owner, id }
@@ -64,7 +64,7 @@ impl<'w> Slot<'w> {
     }
 }
 
-fn resolve(world: &World, token: &str, signature: &str) -> String {
+fn resolve_token(world: &World, token: &str, signature: &str) -> String {
     call_service(
         world,
         SERVICE,
@@ -113,10 +113,10 @@ fn token_hides_the_owner_and_cannot_be_altered() {
     for at in [0, 40, 95] {
         let mut altered = token.clone();
         altered.replace_range(at..=at, if &token[at..=at] == "0" { "1" } else { "0" });
-        assert!(resolve(&world, &altered, &signature).contains("item-not-found"));
+        assert!(resolve_token(&world, &altered, &signature).contains("item-not-found"));
     }
     for wrong in ["", &token[64..], "é"] {
-        assert!(resolve(&world, &token, wrong).contains("item-not-found"));
+        assert!(resolve_token(&world, &token, wrong).contains("item-not-found"));
     }
 }
 
@@ -125,11 +125,11 @@ fn invalid_requests_are_refused() {
     let world = world_with_uploads("file_bytes_max = 1000");
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
-    request(&romeo, "filename='a' size='1001'", "not-acceptable file-too-large >1000<");
+    request_slot(&romeo, "filename='a' size='1001'", "not-acceptable file-too-large >1000<");
     for attributes in ["filename='..' size='1'", "filename='../a' size='1'", "size='1'", "filename='a' size='-1'"] {
-        request(&romeo, attributes, "bad-request");
+        request_slot(&romeo, attributes, "bad-request");
     }
-    request(&romeo, "filename='a' size='1' content-type='a&#10;b: c'", "bad-request");
+    request_slot(&romeo, "filename='a' size='1' content-type='a&#10;b: c'", "bad-request");
 }
 
 #[test]
@@ -139,10 +139,10 @@ fn slots_and_files_expire_and_free_the_quota() {
     world.forget_received();
     let (file, unused) = (Slot::new(&world, &romeo), Slot::new(&world, &romeo));
     file.upload();
-    request(&romeo, "filename='a' size='100'", "resource-constraint <retry");
+    request_slot(&romeo, "filename='a' size='100'", "resource-constraint <retry");
     world.advance(301_000);
     assert_eq!([unused.claim("1"), file.get()], ["item-not-found", "ok"]);
-    request(&romeo, "filename='a' size='100'", "<slot");
+    request_slot(&romeo, "filename='a' size='100'", "<slot");
     world.advance(700_000);
     assert_eq!(file.get(), "item-not-found");
 }

@@ -10,7 +10,7 @@ use vesta_management::types::Domain;
 use vesta_management::{Call, Declarations, Result, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use super::{ADMINISTRATION, KEY};
+use super::{ADMINISTRATION, REPORTS_KEY};
 use crate::entity::attribute_or_empty;
 use crate::erasure::{erase_from_values, refers_to};
 
@@ -30,7 +30,7 @@ struct ReportsAboutAccount;
 #[async_trait]
 impl PersonalData for ReportsAboutAccount {
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
-        erase_from_values(call, erasure, DomainKind::Host, KEY, erase_request).await
+        erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await
     }
 }
 

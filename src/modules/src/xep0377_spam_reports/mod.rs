@@ -29,9 +29,9 @@ pub const SPEC: Spec =
 pub const ADMINISTRATION: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
-const KEY: &str = "reports";
+const REPORTS_KEY: &str = "reports";
 /// Maximum number of stored reports per reporter. The newest are kept.
-const REPORTS_MAX: usize = 50;
+const REPORTS_PER_ACCOUNT_MAX: usize = 50;
 const TEXT_CHARS_MAX: usize = 500;
 /// Accounts per page of the list.
 const PAGE_SIZE: u32 = 20;
@@ -99,17 +99,17 @@ impl SpamReports {
     /// Stores the reports in a block request. A JID that the account has reported before is not reported again.
     pub(crate) async fn store_reports(&self, context: &mut Context<'_>, block: &Element) -> Result<(), StoreError> {
         let mut new: Vec<_> =
-            block.children().filter_map(|item| parse_report(context, item)).take(REPORTS_MAX).collect();
+            block.children().filter_map(|item| parse_report(context, item)).take(REPORTS_PER_ACCOUNT_MAX).collect();
         if new.is_empty() {
             return Ok(());
         }
-        let old = context.data(KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        let old = context.data(REPORTS_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
         new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
-        let kept = old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_MAX)).cloned();
+        let kept = old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX)).cloned();
         context
             .write(vec![Change::DataPut {
-                key: KEY.into(),
+                key: REPORTS_KEY.into(),
                 value: Element::new(ADMINISTRATION, "list").with_children(kept).to_bytes(""),
             }])
             .await?;
@@ -152,11 +152,11 @@ impl SpamReports {
 }
 
 /// Deletes the reports about an account.
-async fn erase(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
-    let Some(value) = context.data(KEY).await? else { return Ok(None) };
+async fn erase_reports_about(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
+    let Some(value) = context.data(REPORTS_KEY).await? else { return Ok(None) };
     let old = parse_stored_xml(&value)?;
     let kept = old.children().filter(|report| !refers_to(report, "jid", account)).cloned();
-    let (key, kept) = (KEY.into(), Element::new(ADMINISTRATION, "list").with_children(kept));
+    let (key, kept) = (REPORTS_KEY.into(), Element::new(ADMINISTRATION, "list").with_children(kept));
     let change = match kept.nodes().is_empty() {
         true => Change::DataRemove { key },
         false => Change::DataPut { key, value: kept.to_bytes("") },
@@ -170,10 +170,10 @@ impl IqHandler for SpamReports {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
         if payload.name() == "erase" {
-            return erase(context, &jid_attribute(&payload, "jid")?.to_bare()).await;
+            return erase_reports_about(context, &jid_attribute(&payload, "jid")?.to_bare()).await;
         }
         let after = payload.attribute("after").and_then(|after| BareJid::parse(after).ok());
-        let page = context.store().data_by_account(&context.host.domain, KEY, after.as_ref(), PAGE_SIZE).await?;
+        let page = context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
         let mut list =
             Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
         for (_, value) in page {

@@ -13,7 +13,7 @@ use vesta_management::types::{Address, Domain, Done, OneDomain, done};
 use vesta_management::{Call, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
-use super::tokens::{DeleteUnusable, NAMESPACE, PREFIX, service_address};
+use super::tokens::{DeleteUnusable, NAMESPACE, KEY_PREFIX, service_address};
 use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::erasure::refers_to;
 
@@ -39,7 +39,7 @@ impl PersonalData for AccountInvitations {
     async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
         let Some(service) = service_address(account.domain()) else { return Ok(()) };
-        for (key, value) in call.database().data_with_prefix(&service, PREFIX).await? {
+        for (key, value) in call.database().data_with_prefix(&service, KEY_PREFIX).await? {
             let invitation = parse_stored_xml(&value)?;
             let is_for_name = |name| invitation.attribute(name).is_some_and(|it| Some(it) == account.local());
             if is_for_name("username")

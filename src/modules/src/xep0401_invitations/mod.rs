@@ -38,7 +38,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "without a landing page",
 };
-const SUBSCRIPTIONS: Spec = Spec {
+const SUBSCRIPTIONS_SPEC: Spec = Spec {
     number: 379,
     title: "Pre-Authenticated Roster Subscription",
     version: "0.3.3",
@@ -46,7 +46,7 @@ const SUBSCRIPTIONS: Spec = Spec {
     since: "0.1.1",
     note: "",
 };
-const REGISTRATION: Spec = Spec {
+const REGISTRATION_SPEC: Spec = Spec {
     number: 445,
     title: "Pre-Authenticated In-Band Registration",
     version: "0.2.0",
@@ -55,8 +55,8 @@ const REGISTRATION: Spec = Spec {
     note: "off by default",
 };
 
-const INVITE: &str = "urn:xmpp:invite#invite";
-const CREATE_ACCOUNT: &str = "urn:xmpp:invite#create-account";
+const INVITE_NODE: &str = "urn:xmpp:invite#invite";
+const CREATE_ACCOUNT_NODE: &str = "urn:xmpp:invite#create-account";
 
 /// Key `invitations`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -106,7 +106,7 @@ impl Module for Invitations {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, SUBSCRIPTIONS, REGISTRATION]
+        &[SPEC, SUBSCRIPTIONS_SPEC, REGISTRATION_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -175,12 +175,12 @@ impl Invitations {
     }
 
     /// The nodes and names of the commands that the requester may execute.
-    fn commands(&self, context: &Context<'_>) -> Vec<(&'static str, &'static str)> {
+    fn available_commands(&self, context: &Context<'_>) -> Vec<(&'static str, &'static str)> {
         let creates_accounts =
             self.config.accounts != Accounts::Nobody && self.is_administrator(context.account.jid.as_str());
         let commands = [
-            Some((INVITE, "Invite a contact")),
-            creates_accounts.then_some((CREATE_ACCOUNT, "Invite someone to register")),
+            Some((INVITE_NODE, "Invite a contact")),
+            creates_accounts.then_some((CREATE_ACCOUNT_NODE, "Invite someone to register")),
         ];
         commands.into_iter().flatten().filter(|_| context.session.is_some()).collect()
     }
@@ -200,8 +200,8 @@ fn account_form() -> Form {
 impl IqHandler for Invitations {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let mut command = Command::parse(&request.payload()?)?;
-        if !self.commands(context).iter().any(|(node, _)| *node == command.node) {
-            return Err(if [INVITE, CREATE_ACCOUNT].contains(&&*command.node) {
+        if !self.available_commands(context).iter().any(|(node, _)| *node == command.node) {
+            return Err(if [INVITE_NODE, CREATE_ACCOUNT_NODE].contains(&&*command.node) {
                 Condition::Forbidden
             } else {
                 Condition::ItemNotFound
@@ -215,8 +215,8 @@ impl IqHandler for Invitations {
             _ if command.action == Some(Action::Cancel) => {
                 return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
             }
-            (INVITE, _) => {
-                let allows_registration = self.config.accounts == Accounts::Users || self.commands(context).len() > 1;
+            (INVITE_NODE, _) => {
+                let allows_registration = self.config.accounts == Accounts::Users || self.available_commands(context).len() > 1;
                 create.with("contact", "true").with_optional("account", flag(allows_registration))
             }
             (_, None) => {
@@ -255,7 +255,7 @@ impl IqHandler for Invitations {
 impl DiscoNodes for Invitations {
     async fn node(&self, context: &mut Context<'_>, request: &IqRequest<'_>, query: &Element) -> IqAnswer {
         let (node, commands) =
-            (query.attribute("node").filter(|_| request.scope == Scope::Server), self.commands(context));
+            (query.attribute("node").filter(|_| request.scope == Scope::Server), self.available_commands(context));
         if node == Some(ns::COMMANDS) && query.namespace() == ns::DISCO_ITEMS {
             let item = |(node, name): (&str, &str)| Item {
                 jid: context.account.jid.to_domain().into(),
@@ -364,7 +364,7 @@ mod tests {
             actor,
             "set",
             "example.com",
-            &format!("<command xmlns='{}' node='{INVITE}' action='execute'/>", ns::COMMANDS),
+            &format!("<command xmlns='{}' node='{INVITE_NODE}' action='execute'/>", ns::COMMANDS),
             pattern,
         )
     }

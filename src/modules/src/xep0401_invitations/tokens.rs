@@ -32,7 +32,7 @@ use crate::refusal::respond;
 /// | `accept` | `id`, `creator`, `by` | answers, and removes it, if it makes `by` the creator's contact |
 /// | `forget` | `creator` | removes an account's invitations |
 pub const NAMESPACE: &str = "urn:vesta:invitations";
-pub(super) const PREFIX: &str = "invitation:";
+pub(super) const KEY_PREFIX: &str = "invitation:";
 const OPEN_INVITATIONS_MAX: usize = 10_000;
 /// The characters that are percent-encoded in an XMPP URI (RFC 5122 §2.2).
 const URI_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
@@ -70,22 +70,22 @@ async fn partition_usable(context: &Context<'_>) -> Result<(Vec<Element>, Vec<El
     Ok((usable, unusable))
 }
 
-fn key(invitation: &Element) -> String {
-    [PREFIX, invitation.attribute("id").unwrap_or_default()].concat()
+fn storage_key(invitation: &Element) -> String {
+    [KEY_PREFIX, invitation.attribute("id").unwrap_or_default()].concat()
 }
 
-fn put(invitation: &Element) -> Change {
-    Change::DataPut { key: key(invitation), value: invitation.to_bytes("") }
+fn put_change(invitation: &Element) -> Change {
+    Change::DataPut { key: storage_key(invitation), value: invitation.to_bytes("") }
 }
 
-fn remove(invitation: &Element) -> Change {
-    Change::DataRemove { key: key(invitation) }
+fn removal_change(invitation: &Element) -> Change {
+    Change::DataRemove { key: storage_key(invitation) }
 }
 
 async fn load_all(context: &Context<'_>) -> Result<Vec<Element>, StoreError> {
     context
         .store()
-        .data_with_prefix(&context.account.jid, PREFIX)
+        .data_with_prefix(&context.account.jid, KEY_PREFIX)
         .await?
         .iter()
         .map(|(_, value)| parse_stored_xml(value))
@@ -144,7 +144,7 @@ impl Invitations {
         if !context.account_exists().await? {
             context.create_entity().await?;
         }
-        context.write(expired.iter().map(remove).chain([put(&invitation)]).collect()).await?;
+        context.write(expired.iter().map(removal_change).chain([put_change(&invitation)]).collect()).await?;
         context.count("invitations", "created", 1);
         Ok(Some(invitation.with("uri", uri)))
     }
@@ -152,7 +152,7 @@ impl Invitations {
 
 /// Applies a request to one invitation. Fails with `item-not-found` if the invitation does not allow the request.
 async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
-    let value = context.store().data(&context.account.jid, &key(request)).await?;
+    let value = context.store().data(&context.account.jid, &storage_key(request)).await?;
     let mut invitation = value
         .map(|value| parse_stored_xml(&value))
         .transpose()?
@@ -173,12 +173,12 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
         "accept"
             if allows("contact") && invitation.attribute("creator") == request.attribute("creator") && is_claimant =>
         {
-            remove(&invitation)
+            removal_change(&invitation)
         }
-        "revoke" => remove(&invitation),
+        "revoke" => removal_change(&invitation),
         verb @ ("claim" | "release") if allows("account") && matches_username => {
             invitation.set("claimed", username.filter(|_| verb == "claim").unwrap_or_default());
-            put(&invitation)
+            put_change(&invitation)
         }
         _ => return Err(Condition::ItemNotFound.into()),
     };
@@ -201,7 +201,7 @@ impl Respond<DeleteUnusable> for Invitations {
         context.wait_for_fence().await?;
         let (_, unusable) = partition_usable(context).await?;
         if !unusable.is_empty() {
-            context.write(unusable.iter().map(remove).collect()).await?;
+            context.write(unusable.iter().map(removal_change).collect()).await?;
         }
         Ok(())
     }
@@ -235,7 +235,7 @@ impl Service for Invitations {
                 let is_own =
                     |it: &Element| it.attribute("creator").or(it.attribute("issuer")) == request.attribute("creator");
                 let own = load_all(context).await?.into_iter().filter(is_own);
-                Ok(context.write(own.map(|it| remove(&it)).collect()).await.map(|()| None)?)
+                Ok(context.write(own.map(|it| removal_change(&it)).collect()).await.map(|()| None)?)
             }
             _ => use_invitation(context, &request).await,
         }

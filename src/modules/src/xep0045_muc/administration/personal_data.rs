@@ -9,7 +9,7 @@ use vesta_management::{Call, Database};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::super::removal::erase_request;
-use super::super::room::stored::{is_from_occupant, occupant_id_in};
+use super::super::room::stored::{is_from_occupant, occupant_id_from_record};
 use super::super::room::{ROOM_KEY, affiliation_key};
 use crate::erasure::refers_to;
 
@@ -64,7 +64,7 @@ impl PersonalData for RoomPersonalData {
         let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
         let Some(from) = from else { return Ok(false) };
         let room = call.database().data(&from.to_bare(), ROOM_KEY).await?;
-        Ok(room.and_then(|room| occupant_id_in(&room, account)).is_some_and(|id| is_from_occupant(message, &id)))
+        Ok(room.and_then(|room| occupant_id_from_record(&room, account)).is_some_and(|id| is_from_occupant(message, &id)))
     }
 }
 
@@ -89,7 +89,7 @@ impl<'a> RoomMessages<'a> {
         if self.after.is_none() {
             let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
             let Some((name, value)) = self.store.next_value(ROOM_KEY, last).await? else { return Ok(None) };
-            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_in(&value, self.account));
+            let room = BareJid::from_prepared(&name).ok().zip(occupant_id_from_record(&value, self.account));
             self.room = Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
         }
         let Some((room, id)) = &self.room else { return Ok(None) };

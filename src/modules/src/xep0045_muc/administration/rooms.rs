@@ -35,14 +35,14 @@ pub(super) fn declare(it: &mut Declarations) {
         get,
     );
     it.command("room.update", "PATCH /rooms/{room}", Operator, "Edit room. Omitted fields keep their values.", update);
-    it.command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show);
+    it.command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings);
     it.command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
     it.command(
         "room.set",
         "PUT /rooms/{room}/settings/{name}",
         Operator,
         "Change. Changes one of the room's settings.",
-        set,
+        set_setting,
     );
     it.command(
         "room.subject",
@@ -80,7 +80,7 @@ struct RoomRow {
     created: Time,
 }
 
-fn row(stored: AccountValue) -> RoomRow {
+fn parse_room_row(stored: AccountValue) -> RoomRow {
     let form = Element::parse(&stored.value).ok().and_then(|room| Form::parse(room.child(ns::DATA_FORMS, "x")?).ok());
     let it = form.as_ref().map(Configuration::read).unwrap_or_default();
     let [public, members_only, persistent] = [it.public, it.members_only, it.persistent].map(|flag| flag == Some(true));
@@ -88,9 +88,9 @@ fn row(stored: AccountValue) -> RoomRow {
     RoomRow { room, title, public, members_only, persistent, created }
 }
 
-async fn rows_from(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
+async fn read_room_rows(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
     let end = char::MAX.to_string();
-    Ok(call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?.into_iter().map(row).collect())
+    Ok(call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?.into_iter().map(parse_room_row).collect())
 }
 
 /// Lists rooms. A search or a non-default sort order has to scan all rooms.
@@ -100,7 +100,7 @@ async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Pa
     if listing.search.is_none() && listing.has_default_order() {
         for service in &services {
             rows.extend(
-                rows_from(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?,
+                read_room_rows(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?,
             );
             total += call.database().data_count(service.as_str(), ROOM_KEY).await?;
         }
@@ -109,7 +109,7 @@ async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Pa
     for service in &services {
         let mut start = Some(String::new());
         while let Some(from) = start {
-            let mut page = rows_from(&call, service.as_str(), &from, SCAN_PAGE_SIZE + 1).await?;
+            let mut page = read_room_rows(&call, service.as_str(), &from, SCAN_PAGE_SIZE + 1).await?;
             start = page.split_off(page.len().min(SCAN_PAGE_SIZE as usize)).pop().map(|next| next.room);
             rows.extend(
                 page.into_iter().filter(|row| listing.matches_address(&row.room) || listing.matches_search(&row.title)),
@@ -266,7 +266,7 @@ struct ShowSettings {
     with_password: bool,
 }
 
-async fn show(call: Call, ShowSettings { room, with_password }: ShowSettings) -> Result<Page<Setting>> {
+async fn show_settings(call: Call, ShowSettings { room, with_password }: ShowSettings) -> Result<Page<Setting>> {
     if with_password && !call.is_ctl() {
         return Err(ErrorKind::Forbidden.with_detail("only vesta ctl can read a room's password"));
     }
@@ -298,7 +298,7 @@ struct OneSetting {
     value: Option<Prose>,
 }
 
-async fn set(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
+async fn set_setting(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
     configure(call, Settings { room, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
         .await
 }

@@ -21,7 +21,7 @@ const AFFILIATIONS_MAX: usize = 50_000;
 /// The maximum total size in bytes of the JIDs, nicks and reasons in a room's affiliations.
 const AFFILIATIONS_BYTES_MAX: usize = 4 << 20;
 /// How many changes one request may ask for.
-const CHANGES_MAX: usize = 500;
+const CHANGES_PER_REQUEST_MAX: usize = 500;
 /// The maximum size of a reason in bytes. The reason is stored with the affiliation.
 const REASON_BYTES_MAX: usize = 1_024;
 
@@ -38,7 +38,7 @@ impl Room {
     ///
     /// # Errors
     /// `forbidden` if `requester` may not read the list; `bad-request` unless the query names exactly one list.
-    pub(in super::super) fn list(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
+    pub(in super::super) fn list_admin_items(&self, requester: &Jid, query: &Query) -> Result<Query, StanzaError> {
         let [Item { affiliation, role, .. }] = query.items.as_slice() else { return Err(Condition::BadRequest.into()) };
         let items = match (affiliation, role) {
             (Some(affiliation), None) => {
@@ -85,7 +85,7 @@ impl Room {
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
-                (is_non_anonymous && is_member) || role.is_some_and(|role| self.config.member_list_for.contains(&role))
+                (is_non_anonymous && is_member) || role.is_some_and(|role| self.config.member_list_roles.contains(&role))
             }
             Affiliation::Owner | Affiliation::Admin => is_non_anonymous && (is_member || role.is_some()),
             Affiliation::None => return Err(Condition::BadRequest.into()),
@@ -106,9 +106,9 @@ impl Room {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
-        if query.items.len() > CHANGES_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
+        if query.items.len() > CHANGES_PER_REQUEST_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
             let text = format!(
-                "The limits are {CHANGES_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
+                "The limits are {CHANGES_PER_REQUEST_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
             );
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }

@@ -167,7 +167,7 @@ impl Room {
         let is_new = !std::mem::replace(&mut sender.is_announced, true);
         let sender = sender.clone();
         if is_new {
-            effects.put_records.push(sender.record());
+            effects.put_records.push(sender.to_record_change());
         }
         self.broadcast_presence(&sender, &PresenceUpdate::available(&sender), effects);
     }

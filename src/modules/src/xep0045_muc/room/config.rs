@@ -45,11 +45,11 @@ pub(crate) struct RoomConfig {
     /// The maximum number of history messages sent to a joining user.
     pub(crate) history_max: u32,
     /// Whether participants may change the subject, and not only moderators.
-    pub(crate) participants_change_subject: bool,
+    pub(crate) participants_may_change_subject: bool,
     /// Whether members, and not only administrators, may invite to a members-only room. In an open room every occupant may invite.
-    pub(crate) members_invite: bool,
+    pub(crate) members_may_invite: bool,
     /// The lowest role that may send private messages.
-    pub(crate) private_messages_from: Role,
+    pub(crate) private_message_min_role: Role,
     /// The minimum interval in seconds between two messages of one account (XEP-0500). 0 disables slow mode.
     pub(crate) slow_mode_s: u32,
     /// The maximum number of occupants. 0 means the service's limit.
@@ -57,7 +57,7 @@ pub(crate) struct RoomConfig {
     /// The roles whose presence is broadcast.
     pub(crate) broadcast_roles: Vec<Role>,
     /// The roles that may read the member list.
-    pub(crate) member_list_for: Vec<Role>,
+    pub(crate) member_list_roles: Vec<Role>,
 }
 
 impl Default for RoomConfig {
@@ -77,13 +77,13 @@ impl Default for RoomConfig {
             is_logged: true,
             is_archived: true,
             history_max: HISTORY_MAX as u32,
-            participants_change_subject: false,
-            members_invite: false,
-            private_messages_from: Role::Visitor,
+            participants_may_change_subject: false,
+            members_may_invite: false,
+            private_message_min_role: Role::Visitor,
             slow_mode_s: 0,
             occupants_max: 0,
             broadcast_roles: ROLES.to_vec(),
-            member_list_for: vec![Role::Moderator],
+            member_list_roles: vec![Role::Moderator],
         }
     }
 }
@@ -106,10 +106,10 @@ enum Accessor {
 }
 use Accessor::{AnyoneOrModerators, Count, Flag, Limit, MinimumRole, Private, Roles, Text};
 
-const PASSWORD_PROTECTED: &str = "muc#roomconfig_passwordprotectedroom";
-const SECRET: &str = "muc#roomconfig_roomsecret";
-const LOGGING: &str = "muc#roomconfig_enablelogging";
-const ARCHIVING: &str = "muc#roomconfig_enablearchiving";
+const PASSWORD_PROTECTED_FIELD: &str = "muc#roomconfig_passwordprotectedroom";
+const PASSWORD_FIELD: &str = "muc#roomconfig_roomsecret";
+const LOGGING_FIELD: &str = "muc#roomconfig_enablelogging";
+const ARCHIVING_FIELD: &str = "muc#roomconfig_enablearchiving";
 
 #[rustfmt::skip]
 const FIELDS: &[(&str, &str, Accessor)] = &[
@@ -122,18 +122,18 @@ const FIELDS: &[(&str, &str, Accessor)] = &[
     ("muc#roomconfig_membersonly",           "Only members can join",                        Flag(|it| &mut it.is_members_only)),
     ("muc#roomconfig_moderatedroom",         "Only occupants with voice can speak (moderated)",     Flag(|it| &mut it.is_moderated)),
     ("muc#roomconfig_whois",                 "Who can see real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
-    (PASSWORD_PROTECTED,                              "Require a password",                 Flag(|it| &mut it.has_password)),
-    (SECRET,                                 "The password",                                  Private(|it| &mut it.secret)),
-    (LOGGING,                                "Tell occupants that the room is logged",      Flag(|it| &mut it.is_logged)),
-    (ARCHIVING,                              "Archive messages",                             Flag(|it| &mut it.is_archived)),
+    (PASSWORD_PROTECTED_FIELD,                        "Require a password",                 Flag(|it| &mut it.has_password)),
+    (PASSWORD_FIELD,                         "The password",                                  Private(|it| &mut it.secret)),
+    (LOGGING_FIELD,                          "Tell occupants that the room is logged",      Flag(|it| &mut it.is_logged)),
+    (ARCHIVING_FIELD,                        "Archive messages",                             Flag(|it| &mut it.is_archived)),
     ("muc#maxhistoryfetch",                  "Maximum number of history messages for joining users", Count(|it| &mut it.history_max)),
-    ("muc#roomconfig_changesubject",         "Participants may change the subject",           Flag(|it| &mut it.participants_change_subject)),
-    ("muc#roomconfig_allowinvites",          "Members can invite others to a members-only room", Flag(|it| &mut it.members_invite)),
-    ("muc#roomconfig_allowpm",               "Who may send private messages",                 MinimumRole(|it| &mut it.private_messages_from)),
+    ("muc#roomconfig_changesubject",         "Participants may change the subject",           Flag(|it| &mut it.participants_may_change_subject)),
+    ("muc#roomconfig_allowinvites",          "Members can invite others to a members-only room", Flag(|it| &mut it.members_may_invite)),
+    ("muc#roomconfig_allowpm",               "Who may send private messages",                 MinimumRole(|it| &mut it.private_message_min_role)),
     ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of one user (slow mode)",     Count(|it| &mut it.slow_mode_s)),
     ("muc#roomconfig_maxusers",              "Maximum number of occupants",               Limit(|it| &mut it.occupants_max)),
     ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.broadcast_roles)),
-    ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_for)),
+    ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_roles)),
 ];
 
 impl RoomConfig {
@@ -173,11 +173,11 @@ impl RoomConfig {
         let submitted_without = |present, absent| submitted.contains(&present) && !submitted.contains(&absent);
         // If a client submits only the logging field, apply its value to archiving too, so that no messages are stored without the
         // occupants' knowledge.
-        if submitted_without(LOGGING, ARCHIVING) {
+        if submitted_without(LOGGING_FIELD, ARCHIVING_FIELD) {
             config.is_archived = config.is_logged;
         }
         // Some clients submit a password without the `passwordprotectedroom` field, and expect it to protect the room.
-        if submitted_without(SECRET, PASSWORD_PROTECTED) {
+        if submitted_without(PASSWORD_FIELD, PASSWORD_PROTECTED_FIELD) {
             config.has_password = !config.secret.is_empty();
         }
         if config.has_password && config.secret.is_empty() {
@@ -287,7 +287,7 @@ const MINIMUM_ROLES: [(&str, Role); 4] = [
 mod tests {
     use super::*;
 
-    fn submit(fields: &[(&str, &str)]) -> Form {
+    fn submitted_form(fields: &[(&str, &str)]) -> Form {
         let form = Form::of_type(FormKind::Submit, ns::MUC_CONFIGURATION_FORM);
         fields
             .iter()
@@ -303,7 +303,7 @@ mod tests {
             is_logged: false,
             has_password: true,
             secret: "cauldronburn".into(),
-            private_messages_from: Role::None,
+            private_message_min_role: Role::None,
             slow_mode_s: 20,
             occupants_max: 7,
             broadcast_roles: vec![Role::Moderator],
@@ -318,14 +318,14 @@ mod tests {
     #[test]
     fn omitted_form_fields_keep_their_values() {
         let config = RoomConfig { is_moderated: true, ..RoomConfig::default() };
-        let changed = config.with_form(&submit(&[("persistentroom", "true"), ("unheard_of", "1")]));
+        let changed = config.with_form(&submitted_form(&[("persistentroom", "true"), ("unheard_of", "1")]));
         assert_eq!(changed, Ok(RoomConfig { is_persistent: true, ..config }));
     }
 
     /// An owner who disables logging and omits the archiving field wants no messages stored.
     #[test]
     fn archiving_follows_logging_when_its_field_is_omitted() {
-        let is_archived = |fields: &[_]| RoomConfig::default().with_form(&submit(fields)).map(|it| it.is_archived);
+        let is_archived = |fields: &[_]| RoomConfig::default().with_form(&submitted_form(fields)).map(|it| it.is_archived);
         assert_eq!(is_archived(&[("enablelogging", "0")]), Ok(false));
         assert_eq!(is_archived(&[("enablelogging", "0"), ("enablearchiving", "1")]), Ok(true));
         assert_eq!(is_archived(&[("roomname", "A Dark Cave")]), Ok(true));
@@ -334,7 +334,7 @@ mod tests {
     #[test]
     fn a_password_protects_the_room_unless_the_same_form_switches_protection_off() {
         let password = |before: &RoomConfig, fields: &[_]| {
-            before.with_form(&submit(fields)).expect("accepted").password().map(str::to_owned)
+            before.with_form(&submitted_form(fields)).expect("accepted").password().map(str::to_owned)
         };
         let open = RoomConfig::default();
         let protected = RoomConfig { has_password: true, secret: "old".into(), ..RoomConfig::default() };
@@ -351,8 +351,8 @@ mod tests {
     fn an_empty_value_clears_texts_and_lists_and_leaves_other_fields_unchanged() {
         let config = RoomConfig { name: "A Dark Cave".into(), is_moderated: true, ..RoomConfig::default() };
         let empty = ["roomname", "getmemberlist", "moderatedroom", "whois", "allowpm"].map(|name| (name, ""));
-        let expected = RoomConfig { name: String::new(), member_list_for: Vec::new(), ..config.clone() };
-        assert_eq!(config.with_form(&submit(&empty)), Ok(expected));
+        let expected = RoomConfig { name: String::new(), member_list_roles: Vec::new(), ..config.clone() };
+        assert_eq!(config.with_form(&submitted_form(&empty)), Ok(expected));
     }
 
     #[test]
@@ -369,7 +369,7 @@ mod tests {
             ("passwordprotectedroom", "1"),
         ];
         for (name, value) in cases {
-            let error = RoomConfig::default().with_form(&submit(&[(name, value)])).err();
+            let error = RoomConfig::default().with_form(&submitted_form(&[(name, value)])).err();
             assert_eq!(error.map(|error| error.condition), Some(Condition::NotAcceptable), "{name}");
         }
     }

@@ -22,12 +22,12 @@ const HATS_MAX: usize = 100;
 /// The maximum size of a URI or a title in bytes.
 const TEXT_BYTES_MAX: usize = 256;
 
-const URI: &str = "hats#uri";
-const TITLE: &str = "hats#title";
-const HUE: &str = "hats#hue";
+const URI_FIELD: &str = "hats#uri";
+const TITLE_FIELD: &str = "hats#title";
+const HUE_FIELD: &str = "hats#hue";
 const JID_FIELD: &str = "hats#jid";
-/// Accepted in place of [`URI`], because some of the XEP's examples use this field name.
-const URI_ALIAS: &str = "hat";
+/// Accepted in place of [`URI_FIELD`], because some of the XEP's examples use this field name.
+const URI_FIELD_ALIAS: &str = "hat";
 
 /// A hat, identified by its URI.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -93,8 +93,8 @@ impl Room {
     fn list_form(&self, name: &str) -> Option<Form> {
         let hat = |uri: &str| {
             let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
-            let hue = hue.map(|hue| Field::new(HUE, [hue]));
-            [Field::new(URI, [uri]), Field::new(TITLE, [title])].into_iter().chain(hue).collect::<Vec<_>>()
+            let hue = hue.map(|hue| Field::new(HUE_FIELD, [hue]));
+            [Field::new(URI_FIELD, [uri]), Field::new(TITLE_FIELD, [title])].into_iter().chain(hue).collect::<Vec<_>>()
         };
         let items = match name {
             "list" => self.hats.keys().map(|uri| hat(uri)).collect(),
@@ -120,14 +120,14 @@ impl Room {
         let option = |(uri, hat): (&String, &Hat)| FieldOption { label: Some(hat.title.clone()), value: uri.clone() };
         let hat_field = || Field {
             options: self.hats.iter().map(option).collect(),
-            ..field(URI, FieldKind::ListSingle, "Hat", true)
+            ..field(URI_FIELD, FieldKind::ListSingle, "Hat", true)
         };
         let form = Form::of_type(FormKind::Form, ns::HATS_COMMANDS);
         match name {
             "create" => form
-                .with(field(TITLE, FieldKind::TextSingle, "Name", true))
-                .with(field(URI, FieldKind::TextSingle, "Unique URI of the hat", true))
-                .with(field(HUE, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
+                .with(field(TITLE_FIELD, FieldKind::TextSingle, "Name", true))
+                .with(field(URI_FIELD, FieldKind::TextSingle, "Unique URI of the hat", true))
+                .with(field(HUE_FIELD, FieldKind::TextSingle, "Hue, from 0 to 360", false)),
             "destroy" => form.with(hat_field()),
             _ => form.with(field(JID_FIELD, FieldKind::JidSingle, "Account", true)).with(hat_field()),
         }
@@ -135,9 +135,9 @@ impl Room {
 
     fn create_hat(&mut self, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let text = |name| form.value(name).filter(|text| !text.is_empty() && text.len() <= TEXT_BYTES_MAX);
-        let (uri, title) = (text(URI).ok_or(Condition::BadRequest)?, text(TITLE).ok_or(Condition::BadRequest)?);
+        let (uri, title) = (text(URI_FIELD).ok_or(Condition::BadRequest)?, text(TITLE_FIELD).ok_or(Condition::BadRequest)?);
         let is_hue = |hue: &&str| hue.parse::<f64>().is_ok_and(|hue| (0.0..=360.0).contains(&hue));
-        let hat = Hat { title: title.into(), hue: text(HUE).filter(is_hue).map(str::to_owned) };
+        let hat = Hat { title: title.into(), hue: text(HUE_FIELD).filter(is_hue).map(str::to_owned) };
         if self.hats.len() >= HATS_MAX && !self.hats.contains_key(uri) {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The room has too many hats."));
         }
@@ -150,8 +150,8 @@ impl Room {
     /// Executes `assign`, `unassign` or `destroy`.
     fn change_assignment(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let uri = form
-            .value(URI)
-            .or(form.value(URI_ALIAS))
+            .value(URI_FIELD)
+            .or(form.value(URI_FIELD_ALIAS))
             .filter(|uri| self.hats.contains_key(*uri))
             .ok_or(Condition::ItemNotFound)?;
         let people = match name {

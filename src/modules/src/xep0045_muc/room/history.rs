@@ -15,15 +15,15 @@ use super::messages::sets_subject;
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
 pub(in super::super) const HISTORY_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
-const IN_FLIGHT_MS: u64 = 30_000;
+const IN_FLIGHT_WINDOW_MS: u64 = 30_000;
 /// The cap on a gap between two messages when computing their age, in milliseconds. Without it, a clock jump would make recent messages
 /// look old.
-const GAP_MS_MAX: u64 = 5_000;
+const COUNTED_GAP_MS_MAX: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
-const DEFAULT_COUNT: usize = 20;
+const DEFAULT_STANZA_COUNT: usize = 20;
 
 /// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbox.
-const BYTES_MAX: usize = 1 << 20;
+const HISTORY_BYTES_MAX: usize = 1 << 20;
 
 /// The newest messages, oldest first.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>)>);
 impl History {
     pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp) {
         let mut bytes: usize = self.0.iter().map(|(_, it)| it.size()).sum::<usize>() + message.size();
-        while (self.0.len() == HISTORY_MAX || bytes > BYTES_MAX)
+        while (self.0.len() == HISTORY_MAX || bytes > HISTORY_BYTES_MAX)
             && let Some((_, oldest)) = self.0.pop_front()
         {
             bytes -= oldest.size();
@@ -58,14 +58,14 @@ impl History {
     }
 
     /// The archived messages that may not have reached every occupant yet, oldest first.
-    pub(super) fn in_flight(&self) -> impl Iterator<Item = &Envelope> {
+    pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = &Envelope> {
         let times = || self.0.iter().rev().map(|(at, _)| at.0);
-        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(GAP_MS_MAX));
+        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(COUNTED_GAP_MS_MAX));
         let ages = gaps.scan(0, |age, gap| {
             *age += gap;
             Some(*age)
         });
-        let older = ages.take_while(|age| *age <= IN_FLIGHT_MS).count();
+        let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
         newest.map(|(_, message)| &**message).filter(|message| message.stored_id() > 0)
     }
@@ -73,7 +73,7 @@ impl History {
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
     pub(super) fn select(&self, request: &HistoryRequest, limit: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
         // §7.2.14: a client that gives a time wants all messages since then.
-        let default_count = if *request == HistoryRequest::default() { DEFAULT_COUNT } else { HISTORY_MAX };
+        let default_count = if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MAX };
         let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
         let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
@@ -137,7 +137,7 @@ mod tests {
 
     use super::*;
 
-    fn ids(request: HistoryRequest) -> Vec<String> {
+    fn selected_ids(request: HistoryRequest) -> Vec<String> {
         let mut history = History::default();
         for second in 1..=60_u64 {
             let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat));
@@ -152,24 +152,24 @@ mod tests {
     #[test]
     fn join_history_returns_newest_messages_within_all_limits() {
         let none = HistoryRequest::default();
-        assert_eq!(ids(none.clone()).len(), DEFAULT_COUNT);
-        assert_eq!(ids(none.clone()).last().map(String::as_str), Some("60"));
-        assert_eq!(ids(HistoryRequest { max_stanzas: Some(2), ..none.clone() }), ["59", "60"]);
+        assert_eq!(selected_ids(none.clone()).len(), DEFAULT_STANZA_COUNT);
+        assert_eq!(selected_ids(none.clone()).last().map(String::as_str), Some("60"));
+        assert_eq!(selected_ids(HistoryRequest { max_stanzas: Some(2), ..none.clone() }), ["59", "60"]);
         assert_eq!(
-            ids(HistoryRequest { max_stanzas: Some(1_000), ..none.clone() }).len(),
+            selected_ids(HistoryRequest { max_stanzas: Some(1_000), ..none.clone() }).len(),
             50,
             "capped by the room's limit"
         );
-        assert_eq!(ids(HistoryRequest { seconds: Some(2), ..none.clone() }), ["58", "59", "60"]);
+        assert_eq!(selected_ids(HistoryRequest { seconds: Some(2), ..none.clone() }), ["58", "59", "60"]);
         let since = DateTime::parse("1970-01-01T00:00:59Z");
-        assert_eq!(ids(HistoryRequest { since, ..none.clone() }), ["59", "60"]);
+        assert_eq!(selected_ids(HistoryRequest { since, ..none.clone() }), ["59", "60"]);
         let message = "<message xmlns='jabber:client' id='60' type='groupchat'></message>".len() as u64;
         assert!(
-            ids(HistoryRequest { max_characters: Some(message), ..none.clone() }).is_empty(),
+            selected_ids(HistoryRequest { max_characters: Some(message), ..none.clone() }).is_empty(),
             "the delay stamp counts towards the limit"
         );
-        assert_eq!(ids(HistoryRequest { max_characters: Some(3 * message), ..none }), ["60"]);
-        assert!(ids(HistoryRequest::NONE).is_empty());
+        assert_eq!(selected_ids(HistoryRequest { max_characters: Some(3 * message), ..none }), ["60"]);
+        assert!(selected_ids(HistoryRequest::NONE).is_empty());
     }
     #[test]
     fn recent_messages_count_as_in_flight_despite_clock_jumps() {
@@ -179,7 +179,7 @@ mod tests {
                 let stored = Envelope::new(StanzaType::Message(MessageType::Groupchat));
                 history.push(Arc::new(Envelope { logged, ..stored }), Timestamp(second * 1_000));
             }
-            history.in_flight().map(|message| message.stored_id()).collect::<Vec<_>>()
+            history.in_flight_messages().map(|message| message.stored_id()).collect::<Vec<_>>()
         };
         assert_eq!(in_flight(&[]), [0; 0]);
         assert_eq!(in_flight(&[100, 104, 108, 112, 116, 120, 124, 128, 132, 136]), [3, 4, 5, 6, 7, 8, 9, 10]);

@@ -53,7 +53,7 @@ impl Room {
     fn invite(&mut self, stanza: &Envelope, invitations: &[Invitation]) -> Result<Effects, StanzaError> {
         let inviter = self.sending_occupant(stanza)?;
         let affiliation = self.affiliation(&inviter.jid.clone().into());
-        let required = match (self.config.is_members_only, self.config.members_invite) {
+        let required = match (self.config.is_members_only, self.config.members_may_invite) {
             (false, _) => Affiliation::None,
             (true, true) => Affiliation::Member,
             (true, false) => Affiliation::Admin,
@@ -85,7 +85,7 @@ impl Room {
                     &mut effects,
                 );
             }
-            effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation(&from, invitation) });
+            effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation_message(&from, invitation) });
         }
         Ok(effects)
     }
@@ -94,13 +94,13 @@ impl Room {
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
             let from = self.occupant(inviter).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
-            effects.send_to(&person.clone().into(), self.invitation(&from, &Invitation::default()));
+            effects.send_to(&person.clone().into(), self.invitation_message(&from, &Invitation::default()));
         }
     }
 
     /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not support mediated
     /// invitations.
-    fn invitation(&self, from: &Jid, original: &Invitation) -> Envelope {
+    fn invitation_message(&self, from: &Jid, original: &Invitation) -> Envelope {
         let password = self.config.password().map(str::to_owned);
         let direct = Element::new(ns::DIRECT_INVITATION, "x")
             .with("jid", self.jid.as_str())

@@ -113,7 +113,7 @@ impl Room {
 
     /// Checks that the occupant may change the subject (§8.1), and that the subject is not too large.
     fn check_subject(&self, sender: &Occupant, stanza: &Envelope) -> Result<(), StanzaError> {
-        let participant_may_change = self.config.participants_change_subject && sender.role >= Role::Participant;
+        let participant_may_change = self.config.participants_may_change_subject && sender.role >= Role::Participant;
         if !participant_may_change && !has_privilege(sender.role, Privilege::ChangeSubject) {
             return Err(Condition::Forbidden.into());
         }
@@ -145,7 +145,7 @@ impl Room {
             return Err(Condition::BadRequest.into());
         }
         let recipient = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
-        let required = self.config.private_messages_from;
+        let required = self.config.private_message_min_role;
         if required == Role::None || sender.role < required {
             return Err(Condition::Forbidden.into());
         }

@@ -54,12 +54,12 @@ pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
-pub(super) use moderation::{FASTENING, LEGACY_MODERATION, Retraction, TOMBSTONES, corrections};
+pub(super) use moderation::{FASTENING_NAMESPACE, LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE, find_corrections};
 pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;
 pub(super) use records::{
-    AFFILIATION_PREFIX, DIRECTORY_KEY, Listing, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes, creator_key,
+    AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, Listing, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes, creator_key,
     is_ban,
 };
 use versions::ListVersion;
@@ -263,7 +263,7 @@ impl Room {
     }
 
     /// The room's contact addresses (§6.4): the owners if the room is non-anonymous, otherwise none.
-    pub(super) fn contacts(&self) -> Vec<&str> {
+    pub(super) fn contact_jids(&self) -> Vec<&str> {
         let owners = self.affiliates.iter().filter(|(_, it)| it.affiliation == Affiliation::Owner);
         owners.filter(|_| self.config.is_non_anonymous).map(|(jid, _)| jid.as_str()).collect()
     }
@@ -319,7 +319,7 @@ impl Room {
             message.flags.set(Flags::MAYBE_DELIVERED);
             Outgoing { stanza: message.into(), to: all_sessions.clone() }
         };
-        if all_sessions.is_empty() { Vec::new() } else { self.history.in_flight().map(retransmit).collect() }
+        if all_sessions.is_empty() { Vec::new() } else { self.history.in_flight_messages().map(retransmit).collect() }
     }
 
     /// All sessions in the room.

@@ -15,11 +15,11 @@ use super::broadcast::occupant_id;
 use super::privileges::{Privilege, has_privilege};
 
 /// The namespaces of XEP-0425 version 0.2.
-pub(in super::super) const FASTENING: &str = "urn:xmpp:fasten:0";
-pub(in super::super) const LEGACY_MODERATION: &str = "urn:xmpp:message-moderate:0";
-const LEGACY_RETRACTION: &str = "urn:xmpp:message-retract:0";
+pub(in super::super) const FASTENING_NAMESPACE: &str = "urn:xmpp:fasten:0";
+pub(in super::super) const LEGACY_MODERATION_NAMESPACE: &str = "urn:xmpp:message-moderate:0";
+const LEGACY_RETRACTION_NAMESPACE: &str = "urn:xmpp:message-retract:0";
 /// The disco feature for tombstones in the archive (XEP-0424 §5).
-pub(in super::super) const TOMBSTONES: &str = "urn:xmpp:message-retract:1#tombstone";
+pub(in super::super) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1#tombstone";
 
 /// A request to retract a message.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Room {
         let moderator = moderator.ok_or(Condition::Forbidden)?;
         let (moderate, retraction) = match (request.namespace(), request.name()) {
             (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
-            (FASTENING, "apply-to") => (request.child(LEGACY_MODERATION, "moderate"), LEGACY_RETRACTION),
+            (FASTENING_NAMESPACE, "apply-to") => (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_RETRACTION_NAMESPACE),
             _ => (None, ""),
         };
         let moderate = moderate.filter(|it| it.child(retraction, "retract").is_some()).ok_or(Condition::BadRequest)?;
@@ -70,7 +70,7 @@ impl Room {
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
         let legacy_form =
-            || element.child(FASTENING, "apply-to").filter(|it| it.child(LEGACY_RETRACTION, "retract").is_some());
+            || element.child(FASTENING_NAMESPACE, "apply-to").filter(|it| it.child(LEGACY_RETRACTION_NAMESPACE, "retract").is_some());
         let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
         let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
         // Up to version 0.3, XEP-0424 names the message by its origin id.
@@ -108,7 +108,7 @@ fn sender_ids(message: &Element) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the messages in `later` that correct `original` (XEP-0308), directly or through another correction.
-pub(in super::super) fn corrections(original: &StoredMessage, later: Vec<StoredMessage>) -> Vec<StoredMessage> {
+pub(in super::super) fn find_corrections(original: &StoredMessage, later: Vec<StoredMessage>) -> Vec<StoredMessage> {
     let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
     let mut ids: Vec<String> = sender_ids(&original).map(str::to_owned).collect();
     let is_correction = |message: &StoredMessage| {
@@ -130,8 +130,8 @@ impl Retraction {
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.id = Some(self.id.as_str().into());
         message.append(&retract);
-        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION, "retract"));
-        message.append(&Element::new(FASTENING, "apply-to").with("id", target).with_children(legacy_form));
+        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retract"));
+        message.append(&Element::new(FASTENING_NAMESPACE, "apply-to").with("id", target).with_children(legacy_form));
         message.flags.set(Flags::CONTENT);
         message
     }
@@ -147,15 +147,15 @@ impl Retraction {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
-        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION, "retracted").with("stamp", stamp));
+        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
         Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(legacy_form))
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
     fn legacy_moderated(&self, action: Element) -> Option<Element> {
         let moderated = self.moderated.as_ref()?;
-        let reason = self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION, "reason").with_text(reason));
-        Some(moderated.clone().with_namespace(LEGACY_MODERATION).with_child(action).with_children(reason))
+        let reason = self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION_NAMESPACE, "reason").with_text(reason));
+        Some(moderated.clone().with_namespace(LEGACY_MODERATION_NAMESPACE).with_child(action).with_children(reason))
     }
 
     /// Adds the moderator and the reason, if any, to `element`.

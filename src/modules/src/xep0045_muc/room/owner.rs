@@ -81,14 +81,14 @@ impl Room {
             self.grant_voice_to_all(&mut effects);
         }
         if !was_locked && before != self.config {
-            self.announce(self.config_change_statuses(&before), &mut effects);
+            self.broadcast_statuses(self.config_change_statuses(&before), &mut effects);
         }
         effects.destroys_room = self.is_empty_and_temporary();
         Ok(effects)
     }
 
     /// Notifies all occupants of changes to the room itself.
-    pub(in super::super) fn announce(&self, statuses: Vec<Status>, effects: &mut Effects) {
+    pub(in super::super) fn broadcast_statuses(&self, statuses: Vec<Status>, effects: &mut Effects) {
         let stanza = self.message_from_room(MessageType::Groupchat, &User { statuses, ..User::default() }).into();
         effects.send.push(Outgoing { stanza, to: self.all_sessions() });
     }
@@ -149,7 +149,7 @@ impl Room {
             let update = PresenceUpdate { destroy: Some(destroy.clone()), ..PresenceUpdate::unavailable(&[]) };
             let removed = super::Occupant { role: Role::None, ..occupant.clone() };
             self.send_self_presence(&removed, &update, occupant.addresses().collect(), &mut effects);
-            effects.remove_records.push(occupant.record_removal());
+            effects.remove_records.push(occupant.to_record_removal());
         }
         effects.destroys_room = true;
         effects

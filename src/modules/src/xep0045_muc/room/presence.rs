@@ -19,7 +19,7 @@ use super::{Effects, Occupant, OccupantSession, Room};
 /// The occupant limit of a room whose configuration sets none.
 pub(in super::super) const OCCUPANTS_MAX: usize = 20_000;
 /// How many sessions may share a nick.
-const SESSIONS_MAX: usize = 16;
+const SESSIONS_PER_NICK_MAX: usize = 16;
 
 /// The maximum size of an occupant's presence in bytes.
 const PRESENCE_BYTES_MAX: usize = 16 * 1024;
@@ -107,7 +107,7 @@ impl Room {
             sessions: Vec::new(),
         });
         occupant.set_presence(session, presence);
-        let mut effects = Effects { put_records: vec![occupant.record()], ..Effects::default() };
+        let mut effects = Effects { put_records: vec![occupant.to_record_change()], ..Effects::default() };
         self.put_occupant(occupant.clone());
         // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
         let versions = join.versions.as_ref().and_then(|known| {
@@ -150,7 +150,7 @@ impl Room {
             (!is_occupant && is_wrong_password,                                         Condition::NotAuthorized),        // §7.2.5
             (holder.is_some_and(|it| it.jid.as_str() != account),                   Condition::Conflict),             // §7.2.8
             (self.is_reserved_by_other(request.nick, account),                         Condition::Conflict),             // §7.2.8
-            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_MAX) && !is_occupant, Condition::Conflict),            // §7.2.8
+            (holder.is_some_and(|it| it.sessions.len() >= SESSIONS_PER_NICK_MAX) && !is_occupant, Condition::Conflict),            // §7.2.8
             (holder.is_none() && self.occupants.len() >= limit && affiliation < Affiliation::Admin,
                                                                                     Condition::ServiceUnavailable),   // §7.2.9
         ];
@@ -180,7 +180,7 @@ impl Room {
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         let account = session.bare_str();
         let moving_sessions = self.occupant(session).map_or(0, |it| it.sessions.len());
-        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving_sessions > SESSIONS_MAX;
+        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving_sessions > SESSIONS_PER_NICK_MAX;
         if self.occupant_by_nick(nick).is_some_and(is_taken) || self.is_reserved_by_other(nick, account) {
             return Err(Condition::Conflict.into());
         }
@@ -193,7 +193,7 @@ impl Room {
             None => Occupant { address, ..old.clone() },
         };
         occupant.set_presence(session, presence);
-        effects.put_records = vec![old.record_removal(), occupant.record()];
+        effects.put_records = vec![old.to_record_removal(), occupant.to_record_change()];
         let new_nick = Some(nick.to_owned());
         let departure =
             PresenceUpdate { new_nick, content: Bytes::new(), ..PresenceUpdate::unavailable(&[Status::NickChanged]) };
@@ -222,7 +222,7 @@ impl Room {
         let Some(mut occupant) = self.take_occupant(&known) else { return Err(Condition::NotAcceptable.into()) };
         occupant.set_presence(session, presence);
         self.put_occupant(occupant.clone());
-        let mut effects = Effects { put_records: vec![occupant.record()], ..Effects::default() };
+        let mut effects = Effects { put_records: vec![occupant.to_record_change()], ..Effects::default() };
         self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         Ok(effects)
     }
@@ -241,7 +241,7 @@ impl Room {
         let update = PresenceUpdate { content: presence, ..PresenceUpdate::unavailable(statuses) };
         if is_last_session {
             self.broadcast_presence(&occupant, &update, &mut effects);
-            effects.remove_records.push(occupant.record_removal());
+            effects.remove_records.push(occupant.to_record_removal());
             effects.destroys_room = self.is_empty_and_temporary();
             return effects;
         }
@@ -251,7 +251,7 @@ impl Room {
         self.send_self_presence(&leaving, &update, vec![session.clone()], &mut effects);
         let was_broadcast_session = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
-        effects.remove_records.push(occupant.record());
+        effects.remove_records.push(occupant.to_record_change());
         self.put_occupant(occupant.clone());
         if was_broadcast_session {
             self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
@@ -288,7 +288,7 @@ impl Room {
     pub(super) fn remove_occupant(&mut self, nick: &str, update: &PresenceUpdate, effects: &mut Effects) {
         if let Some(occupant) = self.take_occupant(nick) {
             self.broadcast_presence(&occupant, update, effects);
-            effects.remove_records.push(occupant.record_removal());
+            effects.remove_records.push(occupant.to_record_removal());
             effects.destroys_room = self.is_empty_and_temporary();
         }
     }
@@ -300,7 +300,7 @@ impl Room {
         occupant.role = role;
         occupant.is_announced |= role >= Role::Moderator;
         self.put_occupant(occupant.clone());
-        effects.put_records.push(occupant.record());
+        effects.put_records.push(occupant.to_record_change());
         if was_visible {
             self.broadcast_visibility_change(&occupant, was_visible, effects);
         }

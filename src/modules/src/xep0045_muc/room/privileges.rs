@@ -135,7 +135,7 @@ mod tests {
     type Rank = (Affiliation, Role);
 
     #[rustfmt::skip]
-    const ROLES: &[(Rank, Rank, Role, Option<Condition>)] = &[
+    const ROLE_CHANGE_CASES: &[(Rank, Rank, Role, Option<Condition>)] = &[
         // requester                          target                                 to           fails with
         ((Affiliation::None, Moderator),      (Affiliation::None, Participant),     Role::None,  None),
         ((Affiliation::None, Moderator),      (Affiliation::None, Visitor),         Participant, None),
@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn role_changes_require_sufficient_privileges() {
-        for (requester, target, to, expected_error) in ROLES {
+        for (requester, target, to, expected_error) in ROLE_CHANGE_CASES {
             let outcome =
                 RoleChange { requester: *requester, target: *target, to: *to }.check().map_err(|error| error.condition);
             assert_eq!(outcome.err(), *expected_error, "{requester:?} makes {target:?} {to:?}");

@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, StanzaError};
 use crate::xep0045_muc::Limits;
 
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
-const ACCOUNTS_MAX: usize = 32 * 1024;
+const TRACKED_SENDERS_MAX: usize = 32 * 1024;
 const MINUTE_US: u64 = 60_000_000;
 /// The burst allowance for all occupants' large messages together: 3 MiB, which fits into an outbox. The steady rate is 256 KiB per second.
 const LARGE_MESSAGES_BURST_US: u64 = 12_000_000;
@@ -105,7 +105,7 @@ impl RateLimiter {
 
     /// The buckets of an account's domain. `None` for an account of the room's own host.
     fn domain_buckets(&mut self, account: &BareJid) -> Option<&mut SenderBuckets> {
-        if self.domains.len() >= ACCOUNTS_MAX {
+        if self.domains.len() >= TRACKED_SENDERS_MAX {
             self.domains.clear();
         }
         let is_foreign = !is_within(self.room.domain(), account.domain());
@@ -113,7 +113,7 @@ impl RateLimiter {
     }
 
     fn account_buckets(&mut self, account: &BareJid) -> &mut SenderBuckets {
-        if self.accounts.len() >= ACCOUNTS_MAX && !self.accounts.contains_key(account) {
+        if self.accounts.len() >= TRACKED_SENDERS_MAX && !self.accounts.contains_key(account) {
             self.accounts.clear();
         }
         self.accounts.entry(account.clone()).or_default()

@@ -33,7 +33,7 @@ use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment
 /// The key of a room's configuration and metadata.
 pub(in super::super) const ROOM_KEY: &str = "room";
 pub(super) const SUBJECT_KEY: &str = "subject";
-pub(in super::super) const AFFILIATION_PREFIX: &str = "person:";
+pub(in super::super) const AFFILIATION_KEY_PREFIX: &str = "person:";
 /// The key of a public room's disco listing.
 pub(in super::super) const DIRECTORY_KEY: &str = "directory";
 
@@ -44,7 +44,7 @@ pub(in super::super) fn creator_key(account: &BareJid) -> String {
 
 /// The key of an account's affiliation.
 pub(in super::super) fn affiliation_key(account: &BareJid) -> String {
-    [AFFILIATION_PREFIX, account.as_str()].concat()
+    [AFFILIATION_KEY_PREFIX, account.as_str()].concat()
 }
 
 /// Whether a stored value is the affiliation `outcast`.
@@ -116,7 +116,7 @@ impl Room {
             .map(|it| avatar_hashes(&it))
             .unwrap_or_default();
         for (name, value) in data {
-            if let Some(person) = name.strip_prefix(AFFILIATION_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
+            if let Some(person) = name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
             {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
             }
@@ -244,7 +244,7 @@ fn read_hat(stored: &Element) -> Option<(String, Hat)> {
 
 impl Occupant {
     /// The change that writes this occupant's shard record.
-    pub(super) fn record(&self) -> RecordChange {
+    pub(super) fn to_record_change(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
         let head = head.with_optional("unheard", (!self.is_announced).then_some("true"));
@@ -264,7 +264,7 @@ impl Occupant {
     }
 
     /// The change that removes this occupant's shard record.
-    pub(super) fn record_removal(&self) -> RecordChange {
+    pub(super) fn to_record_removal(&self) -> RecordChange {
         RecordChange { name: self.nick().to_owned(), value: None }
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
 }
 
 /// An account's occupant id (XEP-0421), computed from the room's stored record `room`.
-pub(crate) fn occupant_id_in(room: &[u8], account: &BareJid) -> Option<String> {
+pub(crate) fn occupant_id_from_record(room: &[u8], account: &BareJid) -> Option<String> {
     Some(occupant_id_of(Element::parse(room).ok()?.attribute("secret")?, account))
 }
 

@@ -15,9 +15,9 @@ use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaType};
 use super::Room;
 
 /// How many changes are remembered.
-const CHANGES_MAX: usize = 256;
+const RETAINED_CHANGES_MAX: usize = 256;
 /// The maximum length of a versioned list, which must fit into one message.
-const AFFILIATIONS_MAX: usize = 1_000;
+const SENT_AFFILIATIONS_MAX: usize = 1_000;
 
 /// The current version of the affiliation list, and its recent changes.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl ListVersion {
     pub(super) fn record_change(&mut self, person: &BareJid, from: Affiliation, to: Affiliation) -> Versions {
         let before = self.current;
         self.current = before.wrapping_sub(affiliation_hash(person, from)).wrapping_add(affiliation_hash(person, to));
-        if self.changes.len() == CHANGES_MAX {
+        if self.changes.len() == RETAINED_CHANGES_MAX {
             self.changes.pop_front();
         }
         self.changes.push_back((before, person.clone(), [from, to]));
@@ -72,7 +72,7 @@ impl Room {
     /// The current version, or `None` if the list is too long to be versioned.
     pub(super) fn current_version(&self) -> Option<Versions> {
         let until = Some(format_version(self.list_version.current));
-        (self.affiliates.len() <= AFFILIATIONS_MAX).then_some(Versions { since: None, until })
+        (self.affiliates.len() <= SENT_AFFILIATIONS_MAX).then_some(Versions { since: None, until })
     }
 
     /// The list update for a joining session that knows an older version or none. `None` if there is nothing to send.

@@ -5,7 +5,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 use super::{HAG, ROOM, room_with_occupants, unavailable_presence, world};
 
-const OWNER: &str = "http://jabber.org/protocol/muc#owner";
+const OWNER_NAMESPACE: &str = "http://jabber.org/protocol/muc#owner";
 
 fn admin_request(world: &vesta_engine::testing::World, address: &str, is_set: bool, payload: &str) -> String {
     let answer = world.ask(address, is_set, payload).unwrap_or_else(|error| panic!("{error}: {payload}"));
@@ -20,7 +20,7 @@ fn server_admin_creates_and_destroys_a_room() {
         let field =
             |(name, value): &(&str, &str)| format!("<field var='muc#roomconfig_{name}'><value>{value}</value></field>");
         let fields: String = fields.iter().map(field).collect();
-        format!("<query xmlns='{OWNER}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></query>")
+        format!("<query xmlns='{OWNER_NAMESPACE}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></query>")
     };
     let missing = world.ask(ROOM, true, &form(&[("persistentroom", "1")]));
     assert!(matches!(missing, Err(AdminError::Refused(error)) if error.condition == Condition::ItemNotFound));
@@ -32,7 +32,7 @@ fn server_admin_creates_and_destroys_a_room() {
     let owners = "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='owner'/></query>";
     let owners = admin_request(&world, ROOM, false, owners);
     assert!(owners.contains("jid='crone1@example.com'"), "{owners}");
-    admin_request(&world, ROOM, true, &format!("<query xmlns='{OWNER}'><destroy/></query>"));
+    admin_request(&world, ROOM, true, &format!("<query xmlns='{OWNER_NAMESPACE}'><destroy/></query>"));
     assert!(!admin_request(&world, "rooms.example.com", false, items).contains("<item"));
 }
 

@@ -22,7 +22,7 @@ fn send_service_iq(actor: &Actor<'_>, kind: &str, payload: &str) -> String {
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
-fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
+fn execute_command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
     let form = if fields.is_empty() { fields } else { format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>") };
@@ -34,37 +34,37 @@ fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> String {
 fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
     let world = world(Creation::Nobody);
     let nurse = world.online(NURSE);
-    let prompt = command(&nurse, "create", &[]);
+    let prompt = execute_command(&nurse, "create", &[]);
     assert!(prompt.contains("status='executing'") && prompt.contains("var='owner'"), "{prompt}");
     let fields = [("room", "coven"), ("owner", "crone1@example.com"), ("name", "Heath")];
-    let created = command(&nurse, "create", &fields);
+    let created = execute_command(&nurse, "create", &fields);
     assert!(
         created.contains("id='q'") && created.contains("status='completed'") && created.contains(SERVICE),
         "{created}"
     );
-    let duplicate = command(&nurse, "create", &fields);
+    let duplicate = execute_command(&nurse, "create", &fields);
     assert!(duplicate.contains("<conflict"), "{duplicate}");
-    let listed = command(&nurse, "list", &[]);
+    let listed = execute_command(&nurse, "list", &[]);
     assert!(listed.contains(&format!("<value>{ROOM}</value>")) && listed.contains("Heath"), "{listed}");
-    let missing = command(&nurse, "destroy", &[("room", "heath@rooms.example.com")]);
+    let missing = execute_command(&nurse, "destroy", &[("room", "heath@rooms.example.com")]);
     assert!(missing.contains("id='q'") && missing.contains("<item-not-found"), "{missing}");
-    let elsewhere = command(&nurse, "destroy", &[("room", "crone1@example.com")]);
+    let elsewhere = execute_command(&nurse, "destroy", &[("room", "crone1@example.com")]);
     assert!(elsewhere.contains("<item-not-found"), "{elsewhere}");
-    let destroyed = command(&nurse, "destroy", &[("room", ROOM), ("reason", "Macbeth doth come.")]);
+    let destroyed = execute_command(&nurse, "destroy", &[("room", ROOM), ("reason", "Macbeth doth come.")]);
     assert!(destroyed.contains("status='completed'"), "{destroyed}");
-    let listed = command(&nurse, "list", &[]);
+    let listed = execute_command(&nurse, "list", &[]);
     assert!(!listed.contains(ROOM), "{listed}");
 }
 
 #[test]
 fn ad_hoc_commands_are_restricted_to_server_admins() {
-    const COMMANDS: &str =
+    const COMMANDS_QUERY: &str =
         "<query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/>";
     let world = world(Creation::Local);
     let (nurse, hag) = (world.online(NURSE), world.online(HAG.0));
-    assert_eq!(send_service_iq(&nurse, "get", COMMANDS).matches("<item ").count(), 3);
-    assert_eq!(send_service_iq(&hag, "get", COMMANDS).matches("<item ").count(), 0);
-    let refused = command(&hag, "destroy", &[("room", ROOM)]);
+    assert_eq!(send_service_iq(&nurse, "get", COMMANDS_QUERY).matches("<item ").count(), 3);
+    assert_eq!(send_service_iq(&hag, "get", COMMANDS_QUERY).matches("<item ").count(), 0);
+    let refused = execute_command(&hag, "destroy", &[("room", ROOM)]);
     assert!(refused.contains("<forbidden"), "{refused}");
 }
 

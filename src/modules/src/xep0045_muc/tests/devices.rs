@@ -13,7 +13,7 @@ use crate::xep0280_carbons::Carbons;
 use crate::xep0313_archive::Archive;
 
 const KIM: &str = "kim@example.com";
-const ORIGIN: &str = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
+const ORIGIN_ID: &str = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
 
 fn world() -> World {
     let (archive, vcards) = (Archive::new(&Default::default()), VCards::new(&Default::default()));
@@ -47,13 +47,13 @@ fn archived_count(world: &World) -> usize {
     world.store().stored_messages(&BareJid::parse(KIM).expect("a JID")).len()
 }
 
-fn admin_change(owner: &Actor<'_>, item: &str) {
+fn send_admin_change(owner: &Actor<'_>, item: &str) {
     owner.sends(&format!("<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"));
 }
 
 #[test]
 fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once() {
-    for (origin, is_store_slow) in [(ORIGIN, false), (ORIGIN, true), ("", false), ("", true)] {
+    for (origin, is_store_slow) in [(ORIGIN_ID, false), (ORIGIN_ID, true), ("", false), ("", true)] {
         let world = world();
         let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim");
         if is_store_slow {
@@ -72,7 +72,7 @@ fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once
 
 #[test]
 fn a_retransmitted_private_message_reaches_no_device_twice() {
-    for origin in [ORIGIN, ""] {
+    for origin in [ORIGIN_ID, ""] {
         let world = world();
         let (crone, _) = room_with_two_devices(&world, &[], "kim");
         let message = format!("<message type='chat' to='{ROOM}/kim'><body>x</body>{origin}</message>");
@@ -91,7 +91,7 @@ fn a_private_message_to_one_of_two_nicknames_reaches_that_device() {
     let world = world();
     let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim2");
     for (nick, device) in [("kim", &phone), ("kim2", &laptop)] {
-        send_private(&crone, nick, &format!("<body>x</body>{ORIGIN}"));
+        send_private(&crone, nick, &format!("<body>x</body>{ORIGIN_ID}"));
         assert_eq!(archive_ids(device).len(), 1);
         world.nobody_receives_anything();
     }
@@ -108,9 +108,9 @@ fn messages_subjects_and_bans_reach_both_devices_once() {
         assert_each_receives_once("<body>Hello</body>");
         crone.sends(&format!("<message type='groupchat' to='{ROOM}'><subject>Fire</subject></message>"));
         assert_each_receives_once("<subject>Fire</subject>");
-        admin_change(&crone, &format!("affiliation='member' jid='{KIM}'"));
+        send_admin_change(&crone, &format!("affiliation='member' jid='{KIM}'"));
         assert_each_receives_once("code='110'");
-        admin_change(&crone, &format!("affiliation='outcast' jid='{KIM}'"));
+        send_admin_change(&crone, &format!("affiliation='outcast' jid='{KIM}'"));
         assert_each_receives_once("code='110'");
         devices.iter().for_each(|device| send_groupchat(device, "Still here?"));
         assert_each_receives_once("not-acceptable");
@@ -122,7 +122,7 @@ fn a_kick_removes_the_devices_of_that_nickname() {
     for (nick, is_laptop_kicked) in [("kim", true), ("kim2", false)] {
         let world = world();
         let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], nick);
-        admin_change(&crone, "nick='kim' role='none'");
+        send_admin_change(&crone, "nick='kim' role='none'");
         assert!(remaining_xml(&phone).contains("code='110'"));
         assert_eq!(remaining_xml(&laptop).contains("code='110'"), is_laptop_kicked);
     }

@@ -4,10 +4,10 @@ use vesta_engine::testing::Actor;
 
 use super::{HAG, OCCUPANT_ID, ROOM, error, muc_user, room_with_occupants, world};
 
-const TEACHER: &str = "http://tech.example.edu/hats#Teacher";
+const TEACHER_HAT_URI: &str = "http://tech.example.edu/hats#Teacher";
 
 /// Sends a command with a completed form.
-fn command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) {
+fn send_hat_command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let fields: String = fields.iter().map(field).collect();
     actor.sends(&format!(
@@ -33,10 +33,10 @@ fn presence_with_hats(hats: &str) -> String {
 fn owner_creates_and_assigns_a_hat() {
     let world = world();
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    command(&crone, "create", &[("hats#title", "Teacher"), ("hats#uri", TEACHER), ("hats#hue", "327.2")]);
+    send_hat_command(&crone, "create", &[("hats#title", "Teacher"), ("hats#uri", TEACHER_HAT_URI), ("hats#hue", "327.2")]);
     crone.receives(&completed_result("create"));
-    command(&crone, "assign", &[("hats#jid", "hag66@example.com"), ("hat", TEACHER)]);
-    let hats = format!("<hats xmlns='urn:xmpp:hats:0'><hat uri='{TEACHER}' title='Teacher' hue='327.2'/></hats>");
+    send_hat_command(&crone, "assign", &[("hats#jid", "hag66@example.com"), ("hat", TEACHER_HAT_URI)]);
+    let hats = format!("<hats xmlns='urn:xmpp:hats:0'><hat uri='{TEACHER_HAT_URI}' title='Teacher' hue='327.2'/></hats>");
     crone.receives(&presence_with_hats(&hats));
     crone.receives(&completed_result("assign"));
     world.forget_received();
@@ -46,7 +46,7 @@ fn owner_creates_and_assigns_a_hat() {
         "<presence to='{ROOM}/thirdwitch'><hats xmlns='urn:xmpp:hats:0'><hat uri='urn:x' title='Queen'/></hats></presence>"
     ));
     crone.receives(&presence_with_hats(&hats));
-    command(&crone, "destroy", &[("hat", TEACHER)]);
+    send_hat_command(&crone, "destroy", &[("hat", TEACHER_HAT_URI)]);
     crone.receives(&presence_with_hats(""));
     crone.receives(&completed_result("destroy"));
 }

@@ -13,7 +13,7 @@ fn register(actor: &Actor<'_>, nick: &str) {
     ));
 }
 
-fn result() -> String {
+fn result_iq() -> String {
     format!("<iq type='result' id='r' from='{ROOM}'/>")
 }
 
@@ -33,7 +33,7 @@ fn registration_grants_membership_and_reserves_the_nick() {
     let item = "affiliation='member' jid='hag66@example.com/pda' role='participant'";
     crone.receives(&with_list_version(&available_presence("thirdwitch", item, &[])));
     hag.receives(&with_list_version(&available_presence("thirdwitch", item, &[110])));
-    hag.receives(&result());
+    hag.receives(&result_iq());
     hag.sends(&format!(
         "<iq type='get' id='n' to='{ROOM}'><query xmlns='http://jabber.org/protocol/disco#info' node='x-roomuser-item'/></iq>"
     ));
@@ -112,7 +112,7 @@ fn admin_approves_registration_in_members_only_room() {
     world.forget_received();
     let hag = world.online(HAG.0);
     register(&hag, "thirdwitch");
-    hag.receives(&result());
+    hag.receives(&result_iq());
     let request = crone.takes().expect("the owner gets the request").to_element().expect("XML");
     let request = String::from_utf8_lossy(&request.to_bytes("")).into_owned();
     for part in ["hag66@example.com wants to be a member", "muc#register_allow", "<value>thirdwitch</value>"] {
