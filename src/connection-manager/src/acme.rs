@@ -29,7 +29,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The check interval while a certificate is missing or due for renewal.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Separates the chain from the key in a stored value. It does not occur in PEM.
-const SEPARATOR: char = '|';
+const CHAIN_KEY_SEPARATOR: char = '|';
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -51,16 +51,16 @@ pub struct AcmeConfig {
 impl AcmeConfig {
     /// The address of the `shared_state` entity that stores a name's certificate. For nodes that read the database directly.
     pub fn certificate_entity(&self, name: &str, first_host: &str) -> Option<BareJid> {
-        crate::shared_state::entity(&self.key("certificate", name), first_host)
+        crate::shared_state::entity(&self.shared_state_key("certificate", name), first_host)
     }
 
     /// Splits a stored certificate into its chain and its private key, both in PEM.
     pub fn chain_and_key(stored: &str) -> Option<(&str, &str)> {
-        stored.split_once(SEPARATOR)
+        stored.split_once(CHAIN_KEY_SEPARATOR)
     }
 
     /// Builds a shared-state key. It includes the directory URL, so that a switch from a staging server orders new certificates.
-    fn key(&self, kind: &str, name: &str) -> String {
+    fn shared_state_key(&self, kind: &str, name: &str) -> String {
         format!("acme {kind} {} {name}", self.directory)
     }
 }
@@ -125,7 +125,7 @@ impl Acme {
     }
 
     async fn load_certificate(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
-        let stored = SharedState::new(&self.shared).get(&self.config.key("certificate", name)).await?;
+        let stored = SharedState::new(&self.shared).get(&self.config.shared_state_key("certificate", name)).await?;
         let Some(stored) = stored.filter(|stored| installed.as_ref() != Some(stored)) else { return Ok(()) };
         let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
         self.shared.certificates.install(name, chain, key)?;
@@ -137,11 +137,11 @@ impl Acme {
     /// Orders a certificate unless another manager holds the lease. Returns whether a new certificate was stored.
     async fn renew(&self, name: &str) -> bool {
         // If the routers are unreachable, `load_certificate` has reported that.
-        if SharedState::new(&self.shared).try_lease(&self.config.key("lease", name), LEASE_DURATION).await != Ok(true) {
+        if SharedState::new(&self.shared).try_lease(&self.config.shared_state_key("lease", name), LEASE_DURATION).await != Ok(true) {
             return false;
         }
         tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
-        let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(self.order(name))).await;
+        let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(self.order_certificate(name))).await;
         let outcome = outcome.unwrap_or_else(|_| Err("the order timed out".into()));
         let result = if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure };
         self.shared.metrics.acme_orders.get_or_create(&ByResult { result }).inc();
@@ -151,10 +151,10 @@ impl Acme {
         outcome.is_ok()
     }
 
-    async fn order(&self, name: &str) -> Result<(), Error> {
+    async fn order_certificate(&self, name: &str) -> Result<(), Error> {
         let state = SharedState::new(&self.shared);
         let identifiers = [Identifier::Dns(server_name(name))];
-        let mut order = self.account().await?.new_order(&NewOrder::new(&identifiers)).await?;
+        let mut order = self.load_or_create_account().await?.new_order(&NewOrder::new(&identifiers)).await?;
         let mut challenges = Vec::new();
         let authorized = self.authorize(&mut order, &mut challenges).await;
         for key in challenges {
@@ -163,7 +163,7 @@ impl Acme {
         authorized?;
         let key = order.finalize().await?;
         let chain = order.poll_certificate(&RetryPolicy::new().timeout(ORDER_TIMEOUT)).await?;
-        Ok(state.put(&self.config.key("certificate", name), &format!("{chain}{SEPARATOR}{key}")).await?)
+        Ok(state.put(&self.config.shared_state_key("certificate", name), &format!("{chain}{CHAIN_KEY_SEPARATOR}{key}")).await?)
     }
 
     /// Completes the order's HTTP-01 challenges. `published` collects the shared-state keys of the responses, for the caller to remove.
@@ -188,9 +188,9 @@ impl Acme {
         Err(problem.map_or_else(|| "the validation failed".into(), |problem| problem.to_string().into()))
     }
 
-    async fn account(&self) -> Result<Account, Error> {
+    async fn load_or_create_account(&self) -> Result<Account, Error> {
         let builder = self.config.ca.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
-        let (state, key) = (SharedState::new(&self.shared), self.config.key("account", ""));
+        let (state, key) = (SharedState::new(&self.shared), self.config.shared_state_key("account", ""));
         if let Some(credentials) = state.get(&key).await? {
             return Ok(builder.from_credentials(serde_json::from_str(&credentials)?).await?);
         }

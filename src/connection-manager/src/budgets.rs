@@ -9,9 +9,9 @@ use crate::connection::memory;
 
 const MIB: u64 = 1 << 20;
 /// The memory charged to a connection before login for TLS state and buffers. Its largest allowed element is charged in addition.
-const CONNECTION_BYTES: u64 = 40 << 10;
+const BYTES_PER_CONNECTION: u64 = 40 << 10;
 /// The memory charged to a download for its buffers.
-const DOWNLOAD_BYTES: u64 = 96 << 10;
+const BYTES_PER_DOWNLOAD: u64 = 96 << 10;
 /// Maximum uploads per account that are in progress or waiting for a buffer.
 pub(crate) const UPLOADS_PER_ACCOUNT: u64 = 32;
 
@@ -47,9 +47,9 @@ impl Budgets {
         let memory = memory::limit(limits.memory);
         let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
         let shared_by = |parties: u64, capacity: u64| Budget { capacity, share: capacity / parties };
-        let connection_bytes = CONNECTION_BYTES + limits.stanza_bytes_before_auth as u64;
+        let connection_bytes = BYTES_PER_CONNECTION + limits.stanza_bytes_before_auth as u64;
         let large_bytes = 32 * limits.stanza_bytes_after_auth.max(256 << 10) as u64;
-        let downloads = part_of_memory(8, 512 * DOWNLOAD_BYTES, 8_192 * DOWNLOAD_BYTES) / DOWNLOAD_BYTES;
+        let downloads = part_of_memory(8, 512 * BYTES_PER_DOWNLOAD, 8_192 * BYTES_PER_DOWNLOAD) / BYTES_PER_DOWNLOAD;
         let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);
         let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {

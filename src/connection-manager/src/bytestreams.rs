@@ -28,11 +28,11 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a stream may be idle in both directions.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum connections per address (P7).
-const PER_ADDRESS_MAX: usize = 32;
+const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 /// Request kinds. A request is the kind byte, the socket's number and, for a write, the data. Empty data means end of stream. No XML begins
 /// with these bytes.
-const READ: u8 = 0;
-const WRITE: u8 = 1;
+const READ_TAG: u8 = 0;
+const WRITE_TAG: u8 = 1;
 
 /// The data to write (empty for a read) and the response channel. A response is one byte followed by the data read. An empty response means
 /// failure.
@@ -60,13 +60,13 @@ impl Drop for ConnectionGuard<'_> {
 impl Bytestreams {
     /// Whether a request relayed from another connection manager is a bytestream read or write.
     pub(crate) fn is_request(payload: &[u8]) -> bool {
-        matches!(payload.first(), Some(&(READ | WRITE)))
+        matches!(payload.first(), Some(&(READ_TAG | WRITE_TAG)))
     }
 
     pub(crate) async fn handle_request(&self, mut request: Bytes) -> Bytes {
         let (Ok(kind), Ok(socket)) = (request.try_get_u8(), request.try_get_u64()) else { return Bytes::new() };
         let (sender, response) = oneshot::channel();
-        let queue = self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE)].clone());
+        let queue = self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE_TAG)].clone());
         drop(queue.map(|queue| queue.try_send((request, sender))));
         response.await.unwrap_or_default()
     }
@@ -76,7 +76,7 @@ impl Bytestreams {
         shared.admission.check_request(client, true, Instant::now()).ok()?;
         let (_slot, number, client) = (shared.admission.reserve()?, crate::random::number(), network_of(client));
         let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
-        let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= PER_ADDRESS_MAX)?;
+        let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= CONNECTIONS_PER_ADDRESS_MAX)?;
         let (address, reply) = timeout(shared.limits.handshake_timeout, handshake(&mut stream)).await.ok()??;
         let ((reads, read_queue), (writes, write_queue), host) =
             (mpsc::channel(1), mpsc::channel(1), shared.offer().hosts[0].clone());
@@ -145,7 +145,7 @@ impl Bytestreams {
         };
         let upstream = async {
             loop {
-                let mut request = header(WRITE);
+                let mut request = header(WRITE_TAG);
                 request.reserve(CHUNK_BYTES);
                 // Treat a read error as end of stream, so that the other party is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
@@ -157,7 +157,7 @@ impl Bytestreams {
         };
         let downstream = async {
             loop {
-                match exchange(header(READ).freeze()).await? {
+                match exchange(header(READ_TAG).freeze()).await? {
                     bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
                     bytes => writer.write_all(&bytes).await.map_err(drop)?,
                 }
@@ -183,7 +183,7 @@ async fn serve_reads(
 ) -> Result<(), ()> {
     while let Some((_, response)) = queue.recv().await {
         let mut bytes = BytesMut::with_capacity(1 + CHUNK_BYTES);
-        bytes.put_u8(READ);
+        bytes.put_u8(READ_TAG);
         reset_idle_timer();
         let count = reader.read_buf(&mut bytes).await.map_err(drop)?;
         response.send(bytes.freeze()).map_err(drop)?;
@@ -202,7 +202,7 @@ async fn serve_writes(
     while let Some((bytes, response)) = queue.recv().await {
         reset_idle_timer();
         if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await }.map_err(drop)?;
-        response.send(Bytes::from_static(&[WRITE])).map_err(drop)?;
+        response.send(Bytes::from_static(&[WRITE_TAG])).map_err(drop)?;
         if bytes.is_empty() {
             break;
         }

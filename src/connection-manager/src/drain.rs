@@ -40,9 +40,9 @@ pub struct DrainTiming {
 /// The number of waves in a drain.
 const DISCONNECT_WAVES: u32 = 50;
 /// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
-const WAVES_FRACTION: f64 = 0.7;
+const WAVES_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
-const RESERVE_FRACTION: f64 = 0.1;
+const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
 /// How often to check whether the sessions have resumed elsewhere or ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -60,10 +60,10 @@ struct Schedule {
 impl Schedule {
     fn new(timing: &DrainTiming, now: Instant) -> Self {
         let accept_until = now + timing.delay.min(timing.timeout / 2);
-        let resume_deadline = now + timing.timeout.mul_f64(1.0 - RESERVE_FRACTION);
+        let resume_deadline = now + timing.timeout.mul_f64(1.0 - SHUTDOWN_TIME_FRACTION);
         Self {
             accept_until,
-            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_FRACTION) / DISCONNECT_WAVES,
+            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_TIME_FRACTION) / DISCONNECT_WAVES,
             resume_deadline,
         }
     }

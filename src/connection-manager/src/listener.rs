@@ -17,7 +17,7 @@ use crate::peers;
 use crate::web::{self, Web};
 
 /// The pause after an accept error that a retry would repeat, such as running out of descriptors or memory.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The protocol that a listener's clients begin with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl Listener {
                 Err(error) if is_transient(&error) => {}
                 Err(error) => {
                     tracing::error!(%error, "cannot accept client connections; check the limit on open files and free memory");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }

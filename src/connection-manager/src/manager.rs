@@ -81,7 +81,7 @@ impl ConnectionManager {
         }
         let certificates = Arc::new(Certificates::load(&config.tls, &certificate_names(&config))?);
         let files = config.web.files.as_ref().map(|files| files.open()).transpose().map_err(StartError::Files)?;
-        let listeners = listeners(&config)?;
+        let listeners = bind_listeners(&config)?;
         let addresses = addresses(&listeners);
         let clock = Clock::new();
         let uplink = Uplink::start(&config, dialer, metrics.clone(), clock);
@@ -110,7 +110,7 @@ pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
     config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
 }
 
-fn listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
+fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     let all = [
         (Protocol::Starttls, &config.starttls[..]),
         (Protocol::DirectTls, &config.direct_tls),
@@ -230,8 +230,8 @@ impl Handle {
     #[cfg(feature = "testing")]
     pub fn connect(&self) -> tokio::io::DuplexStream {
         /// The buffer size in each direction.
-        const BYTES_MAX: usize = 1024 * 1024;
-        let (client_end, server_end) = tokio::io::duplex(BYTES_MAX);
+        const PIPE_BYTES: usize = 1024 * 1024;
+        let (client_end, server_end) = tokio::io::duplex(PIPE_BYTES);
         let admitted = self.shared.admission.admit(
             [127, 0, 0, 1].into(),
             crate::metrics::TransportLabel::Starttls,

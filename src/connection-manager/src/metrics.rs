@@ -37,8 +37,8 @@ struct StanzaMetrics {
     read: [Counter; 3],
     written: [Counter; 3],
     delivery: Family<Labels<1>, Histogram>,
-    direct: Histogram,
-    room: Histogram,
+    direct_delivery: Histogram,
+    room_delivery: Histogram,
 }
 
 impl Default for StanzaMetrics {
@@ -47,8 +47,8 @@ impl Default for StanzaMetrics {
         let [read, written] = ["in", "out"].map(|direction| {
             STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&[("direction", direction), ("kind", kind)]))
         });
-        let [direct, room] = ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
-        Self { stanzas, read, written, delivery, direct, room }
+        let [direct_delivery, room_delivery] = ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
+        Self { stanzas, read, written, delivery, direct_delivery, room_delivery }
     }
 }
 
@@ -228,19 +228,19 @@ impl Metrics {
     }
 
     /// Counts a stanza from a client.
-    pub(crate) fn stanza_read(&self, kind: StanzaType) {
+    pub(crate) fn record_stanza_read(&self, kind: StanzaType) {
         self.stanzas_in.inc();
         self.per_stanza.read[stanza_kind_index(kind)].inc();
     }
 
     /// Records a stanza that was queued for `recipients` clients.
-    pub(crate) fn stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
+    pub(crate) fn record_stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
         self.stanzas_out.inc_by(recipients);
         self.per_stanza.written[stanza_kind_index(stanza.kind)].inc_by(recipients);
         let histogram = match stanza.kind {
-            kind if kind.is_error() => return self.stanza_error(stanza, recipients),
-            StanzaType::Message(MessageType::Groupchat) => &self.per_stanza.room,
-            StanzaType::Message(_) => &self.per_stanza.direct,
+            kind if kind.is_error() => return self.record_stanza_error(stanza, recipients),
+            StanzaType::Message(MessageType::Groupchat) => &self.per_stanza.room_delivery,
+            StanzaType::Message(_) => &self.per_stanza.direct_delivery,
             _ => return,
         };
         if !trace.is_some() {
@@ -254,13 +254,13 @@ impl Metrics {
         Span::child_of(trace).end("deliver", None, &[("xmpp.recipients", Value::Number(recipients))]);
     }
 
-    fn stanza_error(&self, stanza: &Envelope, recipients: u64) {
+    fn record_stanza_error(&self, stanza: &Envelope, recipients: u64) {
         let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
         self.stanza_errors.get_or_create(&[("condition", condition.name())]).inc_by(recipients);
     }
 
     /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
-    pub(crate) fn stream_closed(&self, reason: &'static str) {
+    pub(crate) fn record_stream_closed(&self, reason: &'static str) {
         self.closed_streams.get_or_create(&[("reason", reason)]).inc();
     }
 
@@ -308,7 +308,7 @@ impl Metrics {
     }
 
     /// Logs and counts a resumption that this connection manager refuses by itself.
-    pub(crate) fn resumption_refused(&self, account: &BareJid, reason: &'static str) {
+    pub(crate) fn record_resumption_refused(&self, account: &BareJid, reason: &'static str) {
         tracing::info!(%account, reason, "resumption refused");
         self.resumptions_refused.get_or_create(&ByReason { reason }).inc();
     }

@@ -35,7 +35,7 @@ fn sweep(shared: &Shared, config: &LivenessConfig, now_s: u32) {
         total.detached += sizes.detached;
         if sizes.detached > 0 {
             // Drop a session that expired long ago without any router ending it.
-            if session.is_long_expired(now_s) {
+            if session.is_past_expiry_grace(now_s) {
                 shared.uplink.remove_expired(session);
             }
             return;

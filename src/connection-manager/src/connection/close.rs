@@ -13,7 +13,7 @@ use super::transport::Transport;
 /// The end tag of a stream.
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
 /// Maximum bytes to read and discard while the peer closes its side.
-const IGNORED_BYTES_MAX: usize = 1024 * 1024;
+const LINGER_BYTES_MAX: usize = 1024 * 1024;
 
 /// Appends the error and the end tag.
 pub(super) fn write_error(out: &mut Vec<u8>, error: &StreamError) {
@@ -33,7 +33,7 @@ async fn send_and_linger(mut transport: Transport, final_bytes: Vec<u8>) -> io::
     drop(final_bytes);
     transport.shutdown().await?;
     let mut ignored = 0;
-    while ignored < IGNORED_BYTES_MAX {
+    while ignored < LINGER_BYTES_MAX {
         match std::future::poll_fn(|cx| input::poll_read(&mut transport, cx, <[u8]>::len)).await? {
             0 => break,
             count => ignored += count,

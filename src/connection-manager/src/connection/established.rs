@@ -85,7 +85,7 @@ impl Established {
         drop(self.input);
         let session = self.handle.session();
         tracing::debug!(jid = %session.jid, ?end, "stream ended");
-        self.shared.metrics.stream_closed(match &end {
+        self.shared.metrics.record_stream_closed(match &end {
             StreamEnd::Closed => "closed",
             StreamEnd::Lost => "lost",
             StreamEnd::Failed(cause) => cause.error.condition.name(),

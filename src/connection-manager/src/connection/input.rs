@@ -109,7 +109,7 @@ impl Input {
         }
         if !self.leftover.is_empty() {
             let leftover = std::mem::take(&mut self.leftover);
-            return Poll::Ready(self.process(&leftover, session, shared));
+            return Poll::Ready(self.scan_and_handle(&leftover, session, shared));
         }
         let result = ready!(poll_read(transport, cx, |bytes| {
             if bytes.is_empty() {
@@ -117,7 +117,7 @@ impl Input {
             }
             session.record_contact(shared.clock.now_s());
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
-            self.process(bytes, session, shared)
+            self.scan_and_handle(bytes, session, shared)
         }));
         Poll::Ready(
             result.unwrap_or_else(|error| Some(framing_error(&error).map_or(StreamEnd::Lost, StreamEnd::failed))),
@@ -145,7 +145,7 @@ impl Input {
         StreamEnd::Lost
     }
 
-    fn process(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
+    fn scan_and_handle(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;
         loop {
@@ -188,7 +188,7 @@ impl Input {
 fn handle_item(item: Item, start: &mut SessionStart, session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
     match item {
         Item::Stanza(mut stanza) => {
-            shared.metrics.stanza_read(stanza.kind);
+            shared.metrics.record_stanza_read(stanza.kind);
             // A client may add a delay stamp in its own name (XEP-0045 §7.9).
             let is_ours = |entity: &Jid| shared.is_local_entity(entity) && *entity != *session.jid;
             if let Err(error) = stanza.strip_server_asserted(is_ours) {

@@ -23,26 +23,26 @@ use crate::reputation::{Failures, ReputationTracker, network_of};
 pub(crate) struct Admission {
     limits: LimitsConfig,
     metrics: Metrics,
-    table: Mutex<Table>,
+    table: Mutex<ConnectionTable>,
     registrations: Mutex<Registrations>,
     pub(crate) reputation: ReputationTracker,
     pub(crate) budgets: Budgets,
 }
 
 #[derive(Debug)]
-struct Table {
+struct ConnectionTable {
     connections: usize,
     addresses: PerAddress,
 }
 
-/// An address is reported to the other connection managers once it uses 1/`BUSY_DIVISOR` of its connection limit.
-const BUSY_DIVISOR: u32 = 32;
+/// An address is reported to the other connection managers once it uses 1/`BUSY_THRESHOLD_DIVISOR` of its connection limit.
+const BUSY_THRESHOLD_DIVISOR: u32 = 32;
 /// Maximum number of addresses to report. The busiest are chosen.
 const BUSY_ADDRESSES_MAX: usize = 1024;
 
 impl Admission {
     pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, reputation: ReputationTracker) -> Arc<Self> {
-        let table = Table { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
+        let table = ConnectionTable { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
         let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
         let budgets = Budgets::new(&limits);
         Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, reputation, budgets })
@@ -60,7 +60,7 @@ impl Admission {
 
     /// The addresses with the most connections, with their counts.
     fn busiest_addresses(&self) -> Vec<(IpAddr, u32)> {
-        let threshold = (self.limits.connections_per_address / BUSY_DIVISOR).max(1);
+        let threshold = (self.limits.connections_per_address / BUSY_THRESHOLD_DIVISOR).max(1);
         let table = self.table.lock();
         let addresses = table.addresses.connections();
         let mut busy: Vec<_> = addresses.filter(|(_, connections)| *connections >= threshold).collect();
@@ -145,7 +145,7 @@ impl Drop for Reservation {
     }
 }
 
-impl Table {
+impl ConnectionTable {
     /// Counts a connection against the process's limit only.
     fn take_slot(&mut self, limits: &LimitsConfig) -> Result<(), LimitLabel> {
         if self.connections >= limits.connections_max {

@@ -17,9 +17,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
 /// The expected cost of a start request before any is measured: the average of a phone with 50 contacts and three rooms.
-const INITIAL_COST: f64 = 64.0;
+const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
 /// The weight of the newest sample in the moving average of the cost.
-const SAMPLE_WEIGHT: f64 = 0.1;
+const EWMA_WEIGHT: f64 = 0.1;
 /// For how long after a start request had to wait, binds take from the budget too. Otherwise they would all proceed at once whenever the
 /// queue is empty for a moment.
 const CONGESTION_TIME: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ pub(crate) struct LoginBudget {
     stanzas: Arc<Semaphore>,
     capacity: u32,
     /// Lets only one bind at a time queue for `stanzas`, so that sessions which are bound already go first.
-    next_bind: Semaphore,
+    bind_gate: Semaphore,
     wait_max: Duration,
     waiting: AtomicUsize,
     load: Mutex<Load>,
@@ -39,7 +39,7 @@ pub(crate) struct LoginBudget {
 #[derive(Debug)]
 struct Load {
     /// The moving average of the stanzas that a start request causes.
-    cost: f64,
+    stanzas_per_request: f64,
     congested_until: Instant,
 }
 
@@ -52,10 +52,10 @@ impl LoginBudget {
         Self {
             stanzas: Arc::new(Semaphore::new(capacity as usize)),
             capacity,
-            next_bind: Semaphore::new(1),
+            bind_gate: Semaphore::new(1),
             wait_max,
             waiting: AtomicUsize::new(0),
-            load: Mutex::new(Load { cost: INITIAL_COST, congested_until: Instant::now() }),
+            load: Mutex::new(Load { stanzas_per_request: INITIAL_STANZAS_PER_REQUEST, congested_until: Instant::now() }),
         }
     }
 
@@ -66,7 +66,7 @@ impl LoginBudget {
 
     /// Waits until a start request may be sent. After the longest wait it is sent without a permit, because its session is bound already.
     pub(super) async fn start(self: Arc<Self>) -> Option<Permit> {
-        let _waiting = Waiting::new(&self);
+        let _waiting = WaiterGuard::new(&self);
         timeout(self.wait_max, self.acquire()).await.ok().flatten()
     }
 
@@ -76,7 +76,7 @@ impl LoginBudget {
             return Some(None);
         }
         let queued = async {
-            let _next = self.next_bind.acquire().await;
+            let _next = self.bind_gate.acquire().await;
             self.acquire().await
         };
         timeout(self.wait_max, queued).await.ok()
@@ -86,7 +86,7 @@ impl LoginBudget {
     pub(super) fn record_cost(&self, stanzas: u64) {
         // Capped, so that one huge roster does not slow many later logins down.
         let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load.lock());
-        load.cost += SAMPLE_WEIGHT * (sample - load.cost);
+        load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
     }
 
     /// The number of start requests that wait.
@@ -96,7 +96,7 @@ impl LoginBudget {
 
     /// At most half of the budget, so that one stalled request never blocks all others.
     fn expected_cost(&self) -> u32 {
-        (self.load.lock().cost as u32).min(self.capacity / 2).max(1)
+        (self.load.lock().stanzas_per_request as u32).min(self.capacity / 2).max(1)
     }
 
     async fn acquire(&self) -> Option<Permit> {
@@ -106,16 +106,16 @@ impl LoginBudget {
 }
 
 /// Counts a waiting start request until it is dropped.
-struct Waiting<'a>(&'a LoginBudget);
+struct WaiterGuard<'a>(&'a LoginBudget);
 
-impl<'a> Waiting<'a> {
+impl<'a> WaiterGuard<'a> {
     fn new(budget: &'a LoginBudget) -> Self {
         budget.waiting.fetch_add(1, Ordering::Relaxed);
         Self(budget)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.load.lock().congested_until = Instant::now() + CONGESTION_TIME;
         self.0.waiting.fetch_sub(1, Ordering::Relaxed);

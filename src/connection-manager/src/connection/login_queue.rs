@@ -30,7 +30,7 @@ const OVER_QUOTA_SLOT_TIME: Duration = Duration::from_millis(50);
 /// concurrency would be unbounded again.
 const SLOT_TIME_FACTOR: f64 = 4.0;
 /// The weight of the newest sample in a moving average.
-const SAMPLE_WEIGHT: f64 = 0.1;
+const EWMA_WEIGHT: f64 = 0.1;
 
 /// The steps of a login, highest priority first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,9 +76,9 @@ struct State {
 struct StepQueue {
     waiters: VecDeque<Waiter>,
     /// Moving average of the wait per queue position, in seconds.
-    wait_per_position: f64,
+    wait_per_position_s: f64,
     /// Moving average of the duration of this step, in seconds.
-    average_duration: f64,
+    average_duration_s: f64,
 }
 
 #[derive(Debug)]
@@ -92,13 +92,13 @@ struct Waiter {
 impl StepQueue {
     /// The expected wait for a new arrival.
     fn expected_wait(&self) -> Duration {
-        Duration::from_secs_f64(self.wait_per_position * (self.waiters.len() + 1) as f64)
+        Duration::from_secs_f64(self.wait_per_position_s * (self.waiters.len() + 1) as f64)
     }
 
     fn pop(&mut self, now: Instant) -> Option<Waiter> {
         let next = self.waiters.pop_front()?;
-        let wait_per_position = now.saturating_duration_since(next.queued_at).as_secs_f64() / next.position as f64;
-        self.wait_per_position += SAMPLE_WEIGHT * (wait_per_position - self.wait_per_position);
+        let wait_per_position_s = now.saturating_duration_since(next.queued_at).as_secs_f64() / next.position as f64;
+        self.wait_per_position_s += EWMA_WEIGHT * (wait_per_position_s - self.wait_per_position_s);
         Some(next)
     }
 }
@@ -154,9 +154,9 @@ impl LoginQueue {
         let slot = self.acquire_slot(step).await?;
         let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
         let is_over_quota = permit.is_none();
-        let average_duration = self.state.lock().queues[step as usize].average_duration;
+        let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
         let slot_time =
-            Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
+            Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
         let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_TIME } else { slot_time }, &mut work).await {
             Ok(done) => done,
             Err(_) => {
@@ -165,8 +165,8 @@ impl LoginQueue {
             }
         };
         if !is_over_quota {
-            let average_duration = &mut self.state.lock().queues[step as usize].average_duration;
-            *average_duration += SAMPLE_WEIGHT * (start.elapsed().as_secs_f64() - *average_duration);
+            let average_duration_s = &mut self.state.lock().queues[step as usize].average_duration_s;
+            *average_duration_s += EWMA_WEIGHT * (start.elapsed().as_secs_f64() - *average_duration_s);
         }
         Ok(done)
     }
@@ -200,8 +200,8 @@ impl LoginQueue {
     /// How long a request to a router may make no progress before it counts as stalled. It follows the duration of authentication, which
     /// grows with the load on the routers and the database.
     pub(super) fn stall_timeout(&self) -> Duration {
-        let average_duration = self.state.lock().queues[Step::Authenticate as usize].average_duration;
-        Duration::from_secs_f64(average_duration * SLOT_TIME_FACTOR).clamp(STALL_TIMEOUT_MIN, SLOT_TIME_MIN)
+        let average_duration_s = self.state.lock().queues[Step::Authenticate as usize].average_duration_s;
+        Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR).clamp(STALL_TIMEOUT_MIN, SLOT_TIME_MIN)
     }
 
     pub(super) fn refuse(&self) -> Overloaded {

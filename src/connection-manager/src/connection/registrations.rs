@@ -18,21 +18,21 @@ const INITIAL_PRUNE_THRESHOLD: usize = 1024;
 pub(super) struct Registrations {
     rate: Rate,
     buckets: HashMap<IpAddr, Bucket>,
-    prune_at: usize,
+    prune_threshold: usize,
 }
 
 impl Registrations {
     pub(super) fn new(per_hour: u32) -> Self {
         let rate = Rate { per_second: f64::from(per_hour) / 3600.0, burst: f64::from(per_hour) };
-        Self { rate, buckets: HashMap::new(), prune_at: INITIAL_PRUNE_THRESHOLD }
+        Self { rate, buckets: HashMap::new(), prune_threshold: INITIAL_PRUNE_THRESHOLD }
     }
 
     /// Takes one registration from the quota of `network`, if there is one left.
     pub(super) fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
         let rate = self.rate;
-        if self.buckets.len() >= self.prune_at {
+        if self.buckets.len() >= self.prune_threshold {
             self.buckets.retain(|_, bucket| !bucket.is_full(rate, now));
-            self.prune_at = (self.buckets.len() * 2).max(INITIAL_PRUNE_THRESHOLD);
+            self.prune_threshold = (self.buckets.len() * 2).max(INITIAL_PRUNE_THRESHOLD);
         }
         self.buckets.entry(network).or_insert_with(|| Bucket::new(rate, now)).try_take(rate, now)
     }

@@ -22,7 +22,7 @@ use crate::uplink::session::Session;
 /// For how long after binding a session's requests count as part of its login.
 const LOGIN_PHASE_SECONDS: u32 = 60;
 /// The most start requests that one session has in flight. Its further ones queue behind other sessions' requests.
-const IN_FLIGHT_MAX: usize = 4;
+const REQUESTS_IN_FLIGHT_MAX: usize = 4;
 /// After this many stall checks, a request returns its permit even if its session still receives stanzas.
 const STALL_CHECKS_MAX: u8 = 8;
 
@@ -30,7 +30,7 @@ const STALL_CHECKS_MAX: u8 = 8;
 #[derive(Debug)]
 pub(super) struct SessionStart {
     /// The end of the start phase, in seconds of the manager's clock.
-    until_s: u32,
+    login_phase_end_s: u32,
     has_sent_presence: bool,
     /// `None` while no request waits or is in flight.
     requests: Option<Box<Requests>>,
@@ -38,7 +38,7 @@ pub(super) struct SessionStart {
 
 struct Requests {
     /// The request that waits, and its place in the budget's queue.
-    waiting: Option<(Inbound, BoxFuture<'static, Option<Permit>>)>,
+    awaiting_permit: Option<(Inbound, BoxFuture<'static, Option<Permit>>)>,
     in_flight: VecDeque<(Sequence, Option<Permit>)>,
     /// The session's last frame when the previous request ended. Later frames count as the oldest request's cost.
     cost_counted_up_to: Sequence,
@@ -50,8 +50,8 @@ struct Requests {
 
 impl SessionStart {
     pub(super) fn new(session: &Session, shared: &Shared) -> Self {
-        let until_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + LOGIN_PHASE_SECONDS };
-        Self { until_s, has_sent_presence: false, requests: None }
+        let login_phase_end_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + LOGIN_PHASE_SECONDS };
+        Self { login_phase_end_s, has_sent_presence: false, requests: None }
     }
 
     /// Submits a client's event to its session, or holds it if it is a start request that must wait.
@@ -61,22 +61,22 @@ impl SessionStart {
             return;
         }
         let requests = self.requests.get_or_insert_with(|| Box::new(Requests::new(shared)));
-        match (requests.in_flight.len() < IN_FLIGHT_MAX).then(|| shared.login_budget.try_start()).flatten() {
+        match (requests.in_flight.len() < REQUESTS_IN_FLIGHT_MAX).then(|| shared.login_budget.try_start()).flatten() {
             Some(permit) => requests.send(event, Some(permit), session, shared),
-            None => requests.waiting = Some((event, Box::pin(shared.login_budget.clone().start()))),
+            None => requests.awaiting_permit = Some((event, Box::pin(shared.login_budget.clone().start()))),
         }
     }
 
     /// Whether a request waits. No further event may be submitted meanwhile.
     pub(super) fn is_waiting(&self) -> bool {
-        self.requests.as_ref().is_some_and(|requests| requests.waiting.is_some())
+        self.requests.as_ref().is_some_and(|requests| requests.awaiting_permit.is_some())
     }
 
     /// Ends the start phase, and submits a waiting request without a permit. Returns whether any request was waiting or in flight.
     pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> bool {
-        self.until_s = 0;
+        self.login_phase_end_s = 0;
         let Some(requests) = self.requests.take() else { return false };
-        if let Some((event, _)) = requests.waiting {
+        if let Some((event, _)) = requests.awaiting_permit {
             session.submit(event);
         }
         true
@@ -86,12 +86,12 @@ impl SessionStart {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &Shared) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
-        if let Some((_, permit)) = &mut requests.waiting {
-            if requests.in_flight.len() >= IN_FLIGHT_MAX {
+        if let Some((_, permit)) = &mut requests.awaiting_permit {
+            if requests.in_flight.len() >= REQUESTS_IN_FLIGHT_MAX {
                 return Poll::Pending;
             }
             let permit = ready!(permit.as_mut().poll(cx));
-            if let Some((event, _)) = requests.waiting.take() {
+            if let Some((event, _)) = requests.awaiting_permit.take() {
                 requests.send(event, permit, session, shared);
                 requests.release_finished(cx, session, shared);
             }
@@ -103,7 +103,7 @@ impl SessionStart {
     fn is_start_request(&mut self, event: &Inbound, shared: &Shared) -> bool {
         let Inbound::Stanza(stanza, _) = event else { return false };
         stanza.kind == StanzaType::Presence(PresenceType::Available)
-            && shared.clock.now_s() < self.until_s
+            && shared.clock.now_s() < self.login_phase_end_s
             && match &stanza.to {
                 None => !std::mem::replace(&mut self.has_sent_presence, true),
                 Some(to) => to.is_full(),
@@ -113,9 +113,9 @@ impl SessionStart {
 
 impl Requests {
     fn new(shared: &Shared) -> Self {
-        let (waiting, in_flight, cost_counted_up_to, stall_checks, received_at_check) = Default::default();
+        let (awaiting_permit, in_flight, cost_counted_up_to, stall_checks, received_at_check) = Default::default();
         let stall_check = Box::pin(sleep(shared.login_queue.stall_timeout()));
-        Self { waiting, in_flight, cost_counted_up_to, stall_check, stall_checks, received_at_check }
+        Self { awaiting_permit, in_flight, cost_counted_up_to, stall_check, stall_checks, received_at_check }
     }
 
     fn send(&mut self, event: Inbound, permit: Option<Permit>, session: &Arc<Session>, shared: &Shared) {

@@ -39,7 +39,7 @@ pub(crate) enum Transport {
 }
 
 /// How often to check whether a peer with unread input has closed.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Transport {
     fn socket(&self) -> Option<&TcpStream> {
@@ -71,7 +71,7 @@ impl Transport {
     pub(super) async fn closed(&self) {
         let Some(stream) = self.socket() else { return std::future::pending().await };
         while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(CLOSE_POLL_INTERVAL).await;
         }
     }
 }

@@ -23,23 +23,23 @@ pub(super) async fn accept(
         (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::hex(&random::bytes::<16>()));
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
     let known = name.and_then(|name| Some((BareJid::parse(&name).ok()?, context.config.domains.greeting(&name)?)));
-    let (queue, greeting) =
+    let (queue_jid, greeting) =
         known.ok_or_else(|| CloseCause::refused(StreamCondition::HostUnknown, "no component has this domain"))?;
     let handshake = match xml.read_item().await? {
         Item::Element(element) if element.is(ns::COMPONENT, "handshake") => element.text().trim().to_lowercase(),
         _ => return Err(StreamCondition::NotAuthorized.into()),
     };
-    tokio::time::sleep(admitted.login_delay(&queue).await).await;
-    let expected = context.expected_key(&queue, &id).await?;
+    tokio::time::sleep(admitted.login_delay(&queue_jid).await).await;
+    let expected = context.expected_key(&queue_jid, &id).await?;
     if expected.is_empty() || !Secret::from(expected.as_str()).matches(handshake.as_bytes()) {
-        admitted.record_login_failure(&queue).await;
-        tracing::warn!(component = %queue, "refused a component whose secret is wrong");
+        admitted.record_login_failure(&queue_jid).await;
+        tracing::warn!(component = %queue_jid, "refused a component whose secret is wrong");
         return Err(CloseCause::refused(StreamCondition::NotAuthorized, "the secret is wrong"));
     }
-    admitted.record_login_success(&queue).await;
-    tracing::info!(component = %queue, "a component has connected");
-    let mut negotiated = NegotiatedStream::new(queue.clone(), "secret");
+    admitted.record_login_success(&queue_jid).await;
+    tracing::info!(component = %queue_jid, "a component has connected");
+    let mut negotiated = NegotiatedStream::new(queue_jid.clone(), "secret");
     (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting) =
-        (true, vec![queue.to_string()], Some(greeting));
+        (true, vec![queue_jid.to_string()], Some(greeting));
     Ok(negotiated)
 }

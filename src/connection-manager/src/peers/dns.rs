@@ -15,7 +15,7 @@ use vesta_common::address::is_public;
 use super::Route;
 use super::xml::CloseCause;
 
-const RECORDS_MAX: usize = 8;
+const DNS_RECORDS_MAX: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
@@ -111,7 +111,7 @@ impl Resolver {
         records.sort_by_cached_key(|(priority, weight, _)| {
             (*priority, (-crate::random::fraction().ln() * 1e9 / (f64::from(*weight) + 0.01)) as u64)
         });
-        Ok(records.into_iter().take(RECORDS_MAX).map(|(.., route)| route).collect())
+        Ok(records.into_iter().take(DNS_RECORDS_MAX).map(|(.., route)| route).collect())
     }
 }
 
@@ -132,7 +132,7 @@ pub(super) async fn connect(
         "{host} has only private addresses; federation.private_ranges or a route can allow them"
     ));
     let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
-    let alternating = (0..RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
+    let alternating = (0..DNS_RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
     let attempt = async |(index, address): (u32, SocketAddr)| {
         tokio::time::sleep(ATTEMPT_DELAY * index).await;
         let socket = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;

@@ -4,7 +4,7 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, ns};
 
-use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, NegotiatedStream};
+use super::session::{BIDI_NAMESPACE, BIDI_FEATURE_NAMESPACE, MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, parse_domain, queue_address, tls};
 use crate::random;
@@ -38,7 +38,7 @@ fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<
     features.extend([
         Element::new(ns::STREAM_LIMITS, "limits").with_children(limits),
         vesta_xmpp::management::feature(),
-        Element::new(MESSAGE_IDS, "ids"),
+        Element::new(MESSAGE_IDS_NAMESPACE, "ids"),
     ]);
     xml.write("<stream:features>");
     features.iter().for_each(|feature| xml.send(feature));
@@ -65,17 +65,17 @@ pub(super) async fn accept(
     let external =
         Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
     let dialback = Element::new("urn:xmpp:features:dialback", "dialback");
-    let offered = certificate_domain.as_ref().map(|_| [external, Element::new(BIDI_FEATURE, "bidi")]);
+    let offered = certificate_domain.as_ref().map(|_| [external, Element::new(BIDI_FEATURE_NAMESPACE, "bidi")]);
     write_features(context, xml, offered.into_iter().flatten().chain([dialback]).collect());
 
     let mut element = xml.read_element().await?;
-    let is_bidi = element.is(BIDI, "bidi") && certificate_domain.is_some();
-    if element.is(BIDI, "bidi") {
+    let is_bidi = element.is(BIDI_NAMESPACE, "bidi") && certificate_domain.is_some();
+    if element.is(BIDI_NAMESPACE, "bidi") {
         element = xml.read_element().await?;
     }
     let mut negotiated =
         NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
-    (negotiated.will_send, negotiated.is_incoming) = (is_bidi, true);
+    (negotiated.sends_after_sm_negotiation, negotiated.is_incoming) = (is_bidi, true);
     if !element.is(ns::SASL, "auth") {
         (negotiated.first_element, negotiated.dialback) = (Some(element), Some((id, chain)));
         return Ok(negotiated);
@@ -91,7 +91,7 @@ pub(super) async fn accept(
         certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
-        (negotiated.will_send, negotiated.dialback) = (false, Some((id, chain)));
+        (negotiated.sends_after_sm_negotiation, negotiated.dialback) = (false, Some((id, chain)));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));

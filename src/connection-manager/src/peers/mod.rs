@@ -44,13 +44,13 @@ use crate::metrics::TransportLabel;
 /// Timeout from a stream's first byte to its authentication. Also the timeout of a request to a router.
 const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum number of concurrent outgoing connection attempts.
-const DIALS_MAX: usize = 512;
+const CONCURRENT_DIALS_MAX: usize = 512;
 
 #[derive(Debug)]
 pub(crate) struct Peers {
     config: ArcSwapOption<PeersConfig>,
     resolver: tokio::sync::OnceCell<dns::Resolver>,
-    dials: Semaphore,
+    dial_permits: Semaphore,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -58,7 +58,7 @@ pub(crate) struct Peers {
 impl Peers {
     pub(crate) fn new(config: &Config) -> Self {
         let (config, (resolver, stop, tasks)) = (ArcSwapOption::from_pointee(config.peers.clone()), Default::default());
-        Self { config, resolver, dials: Semaphore::new(DIALS_MAX), stop, tasks }
+        Self { config, resolver, dial_permits: Semaphore::new(CONCURRENT_DIALS_MAX), stop, tasks }
     }
 
     /// Reloads the policy from `config`. The listeners do not change.
@@ -97,11 +97,11 @@ impl PeerContext {
     }
 
     /// Asks a router for the dialback key or the component's handshake value for a stream id.
-    async fn expected_key(&self, queue: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
+    async fn expected_key(&self, queue_jid: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
         let reply = self
             .shared
             .uplink
-            .call_peer_queue(queue, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into()))
+            .call_peer_queue(queue_jid, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into()))
             .await;
         reply.map(|reply| reply.key).ok_or_else(CloseCause::no_router)
     }
@@ -154,13 +154,13 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
 /// Opens outgoing streams to other servers when a router requests them.
 pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
     let mut requests = shared.uplink.dial_requests();
-    while let Some(queue) = requests.recv().await {
+    while let Some(queue_jid) = requests.recv().await {
         let shared = shared.clone();
         shared.clone().peers.tasks.spawn(async move {
             let mut steps = vec![];
             let outcome = match PeerContext::new(&shared) {
                 Some(context) => context
-                    .negotiate(outgoing::connect(&context, &queue, &mut steps))
+                    .negotiate(outgoing::connect(&context, &queue_jid, &mut steps))
                     .await
                     .map(|stream| (context, stream)),
                 None => Err(CloseCause::Lost("federation is not configured at this connection manager".into())),
@@ -176,7 +176,7 @@ pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
                     // Ignore the result: if the report is lost, the router times the attempt out.
                     shared
                         .uplink
-                        .call_peer_queue(&queue, Duration::from_secs(10), |_| PeerCall::Failed {
+                        .call_peer_queue(&queue_jid, Duration::from_secs(10), |_| PeerCall::Failed {
                             steps: steps.clone(),
                             is_permanent,
                         })

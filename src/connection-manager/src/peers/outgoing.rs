@@ -4,7 +4,7 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::session::{BIDI, BIDI_FEATURE, MESSAGE_IDS, NegotiatedStream};
+use super::session::{BIDI_NAMESPACE, BIDI_FEATURE_NAMESPACE, MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, Route, dialback, dns, tls};
 
@@ -67,7 +67,7 @@ pub(super) async fn open(
         return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
     }
     let peers = &context.shared.peers;
-    let _permit = peers.dials.acquire().await;
+    let _permit = peers.dial_permits.acquire().await;
     let resolver =
         async || peers.resolver.get_or_try_init(async || dns::Resolver::new()).await.map_err(CloseCause::Lost);
     let mut parents = std::iter::successors(Some(remote), |name| Some(name.split_once('.')?.1));
@@ -108,16 +108,16 @@ pub(super) async fn open(
 
 pub(super) async fn connect(
     context: &PeerContext,
-    queue: &BareJid,
+    queue_jid: &BareJid,
     steps: &mut Vec<String>,
 ) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
-    let (local, remote) = (queue.local().unwrap_or_default(), queue.domain());
+    let (local, remote) = (queue_jid.local().unwrap_or_default(), queue_jid.domain());
     let EncryptedStream { mut xml, id, mut features, has_valid_certificate } =
         open(context, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
-    let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE, "bidi").is_some();
+    let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE_NAMESPACE, "bidi").is_some();
     if is_bidi {
-        xml.send(&Element::new(BIDI, "bidi"));
+        xml.send(&Element::new(BIDI_NAMESPACE, "bidi"));
     }
     let mechanisms = features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children);
     let mut is_authenticated = mechanisms.map(Element::text).any(|name| name == "EXTERNAL");
@@ -131,16 +131,16 @@ pub(super) async fn connect(
         features = exchange_headers(&mut xml, local, remote).await?.1;
     } else {
         steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
-        dialback::prove_domain(&mut xml, local, remote, &context.expected_key(queue, &id).await?).await?;
+        dialback::prove_domain(&mut xml, local, remote, &context.expected_key(queue_jid, &id).await?).await?;
         steps.push("dialback has succeeded".into());
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
     let mut negotiated =
-        NegotiatedStream::new(queue.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
+        NegotiatedStream::new(queue_jid.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
     (negotiated.is_sending, negotiated.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
     negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
-    if features.child(MESSAGE_IDS, "ids").is_some() {
-        xml.send(&Element::new(MESSAGE_IDS, "ids"));
+    if features.child(MESSAGE_IDS_NAMESPACE, "ids").is_some() {
+        xml.send(&Element::new(MESSAGE_IDS_NAMESPACE, "ids"));
         negotiated.has_message_ids = true;
     }
     if features.child(ns::STREAM_MANAGEMENT, "sm").is_some() {

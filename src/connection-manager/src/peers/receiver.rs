@@ -15,7 +15,7 @@ use super::xml::CloseCause;
 use super::{NEGOTIATION_TIMEOUT, PeerContext};
 
 /// Reading pauses while this many stanzas or bytes await submission to a router (P7).
-const PENDING_MAX: (usize, usize) = (512, 1 << 20);
+const PENDING_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 1 << 20);
 
 pub(super) struct Receiver {
     stream: u64,
@@ -23,11 +23,11 @@ pub(super) struct Receiver {
     /// The id that the peer has announced for its next message.
     pub(super) next_id: Option<String>,
     pending: Vec<(IngressId, Arc<Envelope>)>,
-    bytes: usize,
-    /// The number of stanzas read from the peer. `accepted` counts those that are stored or delivered.
-    pub(super) read: u64,
-    pub(super) accepted: u64,
-    /// The value of `read` when stream management began.
+    pending_bytes: usize,
+    /// The number of stanzas read from the peer. `stanzas_accepted` counts those that are stored or delivered.
+    pub(super) stanzas_read: u64,
+    pub(super) stanzas_accepted: u64,
+    /// The value of `stanzas_read` when stream management began.
     count_offset: u64,
 }
 
@@ -38,24 +38,24 @@ impl Receiver {
             sequence: 0,
             next_id: None,
             pending: Vec::new(),
-            bytes: 0,
-            read: 0,
-            accepted: 0,
+            pending_bytes: 0,
+            stanzas_read: 0,
+            stanzas_accepted: 0,
             count_offset: 0,
         }
     }
 
     pub(super) fn begin_counting(&mut self) {
-        self.count_offset = self.read;
+        self.count_offset = self.stanzas_read;
     }
 
     /// The number of handled stanzas to report in an ack (`h` in XEP-0198).
     pub(super) fn handled(&self) -> u32 {
-        self.accepted.saturating_sub(self.count_offset) as u32
+        self.stanzas_accepted.saturating_sub(self.count_offset) as u32
     }
 
     pub(super) fn has_capacity(&self) -> bool {
-        self.pending.len() < PENDING_MAX.0 && self.bytes < PENDING_MAX.1
+        self.pending.len() < PENDING_STANZAS_AND_BYTES_MAX.0 && self.pending_bytes < PENDING_STANZAS_AND_BYTES_MAX.1
     }
 
     pub(super) fn receive(
@@ -69,13 +69,13 @@ impl Receiver {
             return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
         }
         if negotiated.is_component() {
-            stanza.from.get_or_insert_with(|| negotiated.queue.clone().into());
+            stanza.from.get_or_insert_with(|| negotiated.queue_jid.clone().into());
         }
         let (Some(from), Some(to)) = (stanza.from.clone(), &stanza.to) else {
             return Err(StreamCondition::ImproperAddressing.into());
         };
         if !negotiated.authenticated_domains.iter().any(|domain| domain == from.domain()) {
-            tracing::warn!(peer = negotiated.queue.domain(), %from, "closing a stream that has sent a stanza from another domain");
+            tracing::warn!(peer = negotiated.queue_jid.domain(), %from, "closing a stream that has sent a stanza from another domain");
             return Err(StreamCondition::InvalidFrom.into());
         }
         if !negotiated.is_component() && !domains.is_local(to.domain()) {
@@ -83,7 +83,7 @@ impl Receiver {
         }
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
-        self.read += 1;
+        self.stanzas_read += 1;
         // The domain is part of the key, so that no peer can suppress another's messages.
         let id = self.next_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
         self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
@@ -92,26 +92,26 @@ impl Receiver {
 
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
-        self.bytes += stanza.weight();
+        self.pending_bytes += stanza.weight();
         self.pending.push((
             key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)),
             Arc::new(stanza),
         ));
     }
 
-    /// Submits the pending stanzas to a router. The future yields the new value of `accepted`, or `None` if no router took the batch.
+    /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router took them.
     pub(super) fn submit(
         &mut self,
         context: &PeerContext,
         negotiated: &NegotiatedStream,
     ) -> Option<BoxFuture<'static, Option<u64>>> {
         if self.pending.is_empty() {
-            self.accepted = self.read;
+            self.stanzas_accepted = self.stanzas_read;
             return None;
         }
-        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.read, context.shared.uplink.clone());
-        let (queue, authentication) = (negotiated.queue.clone(), negotiated.authentication.clone());
-        self.bytes = 0;
+        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.stanzas_read, context.shared.uplink.clone());
+        let (queue_jid, authentication) = (negotiated.queue_jid.clone(), negotiated.authentication.clone());
+        self.pending_bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();
             stanzas
@@ -120,6 +120,6 @@ impl Receiver {
                 .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED));
             PeerCall::Submit { stanzas, authentication: authentication.clone() }
         };
-        Some(Box::pin(async move { uplink.call_peer_queue(&queue, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
+        Some(Box::pin(async move { uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
     }
 }

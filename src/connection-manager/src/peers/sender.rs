@@ -9,7 +9,7 @@ use vesta_wire::peers::{PeerReply, Poll};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, management};
 
-use super::session::{MESSAGE_IDS, NegotiatedStream};
+use super::session::{MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 
 /// No further batch is fetched while this many stanzas are unacknowledged.
 const UNACKNOWLEDGED_MAX: u64 = 1_024;
@@ -43,7 +43,7 @@ impl Sender {
         &mut self,
         reply: PeerReply,
         negotiated: &NegotiatedStream,
-        is_managed: bool,
+        has_stream_management: bool,
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
         if reply.lease != self.poll.lease {
@@ -61,7 +61,7 @@ impl Sender {
             self.position = self.position.max(queued.position);
             let start = out.len();
             if let Some(id) = queued.id.filter(|_| negotiated.has_message_ids) {
-                write!(out, "<id xmlns='{MESSAGE_IDS}' value='{id:x}'/>").expect("writing to a vector cannot fail");
+                write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>").expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
             if negotiated.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
@@ -73,7 +73,7 @@ impl Sender {
         }
         if !is_empty {
             self.batches.push_back((reply.batch, self.stanzas_sent));
-            if is_managed {
+            if has_stream_management {
                 management::write_request(out);
             }
         }

@@ -26,27 +26,27 @@ use crate::connection::limits::AdmittedConnection;
 use crate::metrics::LimitLabel;
 
 /// The namespace of bidirectional streams (XEP-0288).
-pub(super) const BIDI: &str = "urn:xmpp:bidi";
-pub(super) const BIDI_FEATURE: &str = "urn:xmpp:features:bidi";
+pub(super) const BIDI_NAMESPACE: &str = "urn:xmpp:bidi";
+pub(super) const BIDI_FEATURE_NAMESPACE: &str = "urn:xmpp:features:bidi";
 /// The namespace of Vesta's extension in which `<id/>` precedes a message, so that the receiver can deduplicate it across streams.
-pub(super) const MESSAGE_IDS: &str = "urn:vesta:federation";
+pub(super) const MESSAGE_IDS_NAMESPACE: &str = "urn:vesta:federation";
 
 const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
-const KEEPALIVE: Duration = Duration::from_secs(120);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(120);
 /// How long the peer may take to read or to acknowledge.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the peer has to send its end tag after this side's.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Per-stream limits on authenticated domains and on dialback requests in progress.
 const AUTHENTICATED_DOMAINS_MAX: usize = 64;
-const DIALBACKS_MAX: usize = 8;
+const PENDING_DIALBACKS_MAX: usize = 8;
 /// Reading pauses while this many bytes are waiting to be written to the peer.
-const OUTPUT_MAX: usize = 8 << 20;
-const ANONYMOUS_OUTPUT_MAX: usize = 8 << 10;
+const OUTPUT_BYTES_MAX: usize = 8 << 20;
+const ANONYMOUS_OUTPUT_BYTES_MAX: usize = 8 << 10;
 
 /// The outcome of a negotiation.
 pub(super) struct NegotiatedStream {
-    pub(super) queue: BareJid,
+    pub(super) queue_jid: BareJid,
     pub(super) authentication: Arc<str>,
     pub(super) steps: Arc<str>,
     pub(super) is_incoming: bool,
@@ -55,7 +55,7 @@ pub(super) struct NegotiatedStream {
     /// Whether this stream carries the stanzas from the router's outgoing queue to the peer.
     pub(super) is_sending: bool,
     /// Whether the stream will start sending once it is known whether the peer enables stream management.
-    pub(super) will_send: bool,
+    pub(super) sends_after_sm_negotiation: bool,
     /// Whether this side has sent `<enable/>` and awaits the answer.
     pub(super) awaits_sm_enabled: bool,
     pub(super) has_message_ids: bool,
@@ -69,18 +69,18 @@ pub(super) struct NegotiatedStream {
 }
 
 impl NegotiatedStream {
-    pub(super) fn new(queue: BareJid, authentication: &str) -> Self {
+    pub(super) fn new(queue_jid: BareJid, authentication: &str) -> Self {
         let (steps, authenticated_domains, peer_stanza_bytes, dialback, first_element, greeting) = Default::default();
-        let [is_incoming, is_sending, will_send, awaits_sm_enabled, has_message_ids] = [false; 5];
+        let [is_incoming, is_sending, sends_after_sm_negotiation, awaits_sm_enabled, has_message_ids] = [false; 5];
         let authentication = authentication.into();
         Self {
-            queue,
+            queue_jid,
             authentication,
             steps,
             is_incoming,
             authenticated_domains,
             is_sending,
-            will_send,
+            sends_after_sm_negotiation,
             awaits_sm_enabled,
             has_message_ids,
             peer_stanza_bytes,
@@ -91,7 +91,7 @@ impl NegotiatedStream {
     }
 
     pub(super) fn is_component(&self) -> bool {
-        self.queue.local().is_none()
+        self.queue_jid.local().is_none()
     }
 }
 
@@ -102,9 +102,9 @@ struct Session {
     negotiated: NegotiatedStream,
     sender: Sender,
     receiver: Receiver,
-    is_managed: bool,
+    has_stream_management: bool,
     /// The number of stanzas read at the peer's last `<r/>`. Cleared once all of them are acknowledged.
-    ack_requested_at: Option<u64>,
+    read_count_at_ack_request: Option<u64>,
     pending_submit: Option<BoxFuture<'static, Option<u64>>>,
     pending_poll: Option<BoxFuture<'static, Option<PeerReply>>>,
     dialbacks: FuturesUnordered<BoxFuture<'static, (Request, bool)>>,
@@ -143,8 +143,8 @@ pub(super) async fn run(
         negotiated,
         sender: Sender::new(poll),
         receiver: Receiver::new(stream),
-        is_managed: false,
-        ack_requested_at: None,
+        has_stream_management: false,
+        read_count_at_ack_request: None,
         pending_submit: None,
         pending_poll: None,
         dialbacks: FuturesUnordered::new(),
@@ -170,7 +170,7 @@ impl Session {
             // Do not read a component's stanzas until the reply to its handshake has been written.
             while !may_read
                 && self.receiver.has_capacity()
-                && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_MAX } else { OUTPUT_MAX }
+                && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
                 && self.negotiated.greeting.is_none()
             {
                 match self.xml.scan()? {
@@ -186,11 +186,11 @@ impl Session {
                 .min()
                 .unwrap_or(tick);
             tokio::select! {
-                bytes = self.xml.transfer(may_read && !is_paused) => self.rate_limit(0, bytes?),
+                bytes = self.xml.flush_and_read(may_read && !is_paused) => self.rate_limit(0, bytes?),
                 Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => {
                     // After a failure, `finish` must not acknowledge later stanzas.
                     self.pending_submit = accepted.is_none().then(|| Box::pin(async { None }) as _);
-                    self.receiver.accepted = accepted.ok_or_else(CloseCause::no_router)?;
+                    self.receiver.stanzas_accepted = accepted.ok_or_else(CloseCause::no_router)?;
                     self.answer_ack_request();
                 }
                 Some(reply) = OptionFuture::from(self.pending_poll.as_mut()) => {
@@ -209,7 +209,7 @@ impl Session {
 
     fn mark_authenticated(&mut self) {
         self.xml.set_stanza_limit(self.context.config.stanza_bytes);
-        self.admitted.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue));
+        self.admitted.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue_jid));
     }
 
     fn is_anonymous(&self) -> bool {
@@ -223,7 +223,7 @@ impl Session {
                 self.answer_ack_request();
             }
         }
-        if self.xml.output.is_empty() && !self.is_managed {
+        if self.xml.output.is_empty() && !self.has_stream_management {
             self.sender.mark_flushed();
         }
         if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.negotiated.awaits_sm_enabled {
@@ -231,10 +231,10 @@ impl Session {
         }
         let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
         if is_ready && self.pending_poll.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
-            let (uplink, queue, poll) =
-                (self.context.shared.uplink.clone(), self.negotiated.queue.clone(), self.sender.poll.clone());
+            let (uplink, queue_jid, poll) =
+                (self.context.shared.uplink.clone(), self.negotiated.queue_jid.clone(), self.sender.poll.clone());
             self.pending_poll = Some(Box::pin(async move {
-                uplink.call_peer_queue(&queue, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
+                uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
         }
     }
@@ -260,7 +260,7 @@ impl Session {
         if !reply.stanzas.is_empty() {
             self.last_stanza_at = Instant::now();
         }
-        for stanza in self.sender.write(reply, &self.negotiated, self.is_managed, &mut self.xml.output) {
+        for stanza in self.sender.write(reply, &self.negotiated, self.has_stream_management, &mut self.xml.output) {
             let error = StanzaError::new(Condition::PolicyViolation)
                 .with_text("The stanza exceeds the remote server's size limit.");
             stanza.error(&error).into_iter().for_each(|error| self.receiver.push(None, error));
@@ -275,28 +275,28 @@ impl Session {
             Item::Stanza(stanza) => self.receiver.receive(&self.context, &self.negotiated, stanza)?,
             // Drop the stanza without an error reply, because the sender's address may be the malformed part.
             Item::Rejected(rejected) if !self.negotiated.authenticated_domains.is_empty() => {
-                tracing::debug!(peer = self.negotiated.queue.domain(), error = %rejected.error, "dropped a malformed stanza");
-                (self.receiver.read, self.receiver.next_id) = (self.receiver.read + 1, None);
+                tracing::debug!(peer = self.negotiated.queue_jid.domain(), error = %rejected.error, "dropped a malformed stanza");
+                (self.receiver.stanzas_read, self.receiver.next_id) = (self.receiver.stanzas_read + 1, None);
             }
             Item::Element(element) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),
         }
         self.last_stanza_at = Instant::now();
-        self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.will_send);
+        self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
         Ok(())
     }
 
     fn handle_element(&mut self, element: &Element) -> Result<(), CloseCause> {
         let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
         match (element.namespace(), element.name()) {
-            (MESSAGE_IDS, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
-            (MESSAGE_IDS, "ids") => self.negotiated.has_message_ids = true,
+            (MESSAGE_IDS_NAMESPACE, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
+            (MESSAGE_IDS_NAMESPACE, "ids") => self.negotiated.has_message_ids = true,
             (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_sm_enabled => {
-                (self.negotiated.awaits_sm_enabled, self.is_managed) = (false, name == "enabled");
+                (self.negotiated.awaits_sm_enabled, self.has_stream_management) = (false, name == "enabled");
                 self.receiver.begin_counting();
             }
             (dialback::NAMESPACE, _)
-                if self.dialbacks.len() < DIALBACKS_MAX
+                if self.dialbacks.len() < PENDING_DIALBACKS_MAX
                     && self.negotiated.authenticated_domains.len() < AUTHENTICATED_DOMAINS_MAX =>
             {
                 let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
@@ -313,15 +313,15 @@ impl Session {
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
                 // Prosody sends `<enable/>` after its first stanzas.
-                Command::Enable { .. } if is_authenticated && !self.is_managed && self.negotiated.is_incoming => {
+                Command::Enable { .. } if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming => {
                     management::write_enabled(&mut self.xml.output, None);
                     self.receiver.begin_counting();
                     self.sender.begin_counting();
-                    self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.will_send);
-                    self.is_managed = true;
+                    self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
+                    self.has_stream_management = true;
                 }
-                Command::Request if self.is_managed => self.ack_requested_at = Some(self.receiver.read),
-                Command::Answer { handled } if self.is_managed => {
+                Command::Request if self.has_stream_management => self.read_count_at_ack_request = Some(self.receiver.stanzas_read),
+                Command::Answer { handled } if self.has_stream_management => {
                     self.sender.acknowledge(handled)?;
                     self.progressed_at = Instant::now();
                 }
@@ -333,9 +333,9 @@ impl Session {
 
     /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
     fn answer_ack_request(&mut self) {
-        if self.ack_requested_at.is_some() && self.closes_at.is_none() {
+        if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
-            self.ack_requested_at.take_if(|count| *count <= self.receiver.accepted);
+            self.read_count_at_ack_request.take_if(|count| *count <= self.receiver.stanzas_accepted);
         }
     }
 
@@ -351,11 +351,11 @@ impl Session {
             return if self.negotiated.authenticated_domains.is_empty() { Err(CloseCause::Closed) } else { Ok(()) };
         }
         if self.negotiated.authenticated_domains.is_empty() {
-            let queue = queue_address(&request.local, &request.remote)?;
+            let queue_jid = queue_address(&request.local, &request.remote)?;
             // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
-            self.negotiated.will_send &= queue == self.negotiated.queue;
-            (self.negotiated.queue, self.negotiated.authentication) =
-                (queue, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
+            self.negotiated.sends_after_sm_negotiation &= queue_jid == self.negotiated.queue_jid;
+            (self.negotiated.queue_jid, self.negotiated.authentication) =
+                (queue_jid, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
             self.mark_authenticated();
         }
         self.negotiated.authenticated_domains.push(request.remote);
@@ -378,7 +378,7 @@ impl Session {
         self.context = PeerContext::new(&self.context.shared).ok_or(StreamCondition::HostGone)?;
         let is_anonymous = self.is_anonymous();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
-        let is_denied = !is_anonymous && !self.context.config.domains.is_remote(self.negotiated.queue.domain());
+        let is_denied = !is_anonymous && !self.context.config.domains.is_remote(self.negotiated.queue_jid.domain());
         match self.closes_at {
             Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
             Some(_) => {}
@@ -388,10 +388,10 @@ impl Session {
             None if !self.negotiated.is_component() && (is_denied || now > self.last_stanza_at + idle_timeout) => {
                 self.begin_closing()
             }
-            None if self.is_managed && self.sender.unacknowledged() > 0 => {
+            None if self.has_stream_management && self.sender.unacknowledged() > 0 => {
                 management::write_request(&mut self.xml.output)
             }
-            None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE => {
+            None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE_INTERVAL => {
                 self.pinged_at = now;
                 self.xml.write(" ");
             }
@@ -402,7 +402,7 @@ impl Session {
 
     /// Sends this side's end tag. Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
     fn begin_closing(&mut self) {
-        if self.is_managed {
+        if self.has_stream_management {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
         }
         self.xml.write_end(&CloseCause::Closed);
@@ -411,8 +411,8 @@ impl Session {
 
     async fn finish(mut self, cause: CloseCause) {
         match self.negotiated.is_component() {
-            true => tracing::info!(component = %self.negotiated.queue, %cause, "a component has disconnected"),
-            false => tracing::debug!(queue = %self.negotiated.queue, %cause, "a stream with another server has ended"),
+            true => tracing::info!(component = %self.negotiated.queue_jid, %cause, "a component has disconnected"),
+            false => tracing::debug!(queue = %self.negotiated.queue_jid, %cause, "a stream with another server has ended"),
         }
         self.pending_poll = None;
         if self.negotiated.is_sending {
@@ -426,21 +426,21 @@ impl Session {
                 _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
-            self.context.shared.uplink.call_peer_queue(&self.negotiated.queue, CLOSE_TIMEOUT, |_| call.clone()).await;
+            self.context.shared.uplink.call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone()).await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) =
             self.pending_submit.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
         {
             let Some(accepted) = batch.await else {
-                return tracing::warn!(queue = %self.negotiated.queue, "no router accepted a peer's last stanzas; they may be lost");
+                return tracing::warn!(queue = %self.negotiated.queue_jid, "no router accepted a peer's last stanzas; they may be lost");
             };
-            self.receiver.accepted = accepted;
+            self.receiver.stanzas_accepted = accepted;
         }
         if self.closes_at.is_some() {
             return self.xml.shut_down().await;
         }
-        if self.is_managed {
+        if self.has_stream_management {
             management::write_answer(&mut self.xml.output, self.receiver.handled());
         }
         self.xml.close(&cause).await;

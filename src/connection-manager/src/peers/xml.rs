@@ -87,14 +87,14 @@ pub(super) struct XmlStream {
     input: (Vec<u8>, usize),
     /// Bytes to write, and how many of them are written.
     pub(super) output: Vec<u8>,
-    written: usize,
+    written_bytes: usize,
     has_header: bool,
 }
 
 impl XmlStream {
     pub(super) fn new(io: impl Io + 'static) -> Self {
         let scanner = Scanner::new(Limits::BEFORE_AUTHENTICATION);
-        Self { io: Box::new(io), scanner, input: Default::default(), output: Vec::new(), written: 0, has_header: false }
+        Self { io: Box::new(io), scanner, input: Default::default(), output: Vec::new(), written_bytes: 0, has_header: false }
     }
 
     /// Begins a new stream on the same connection.
@@ -142,14 +142,14 @@ impl XmlStream {
     }
 
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), CloseCause>> {
-        while self.written < self.output.len() {
-            match ready!(Pin::new(&mut self.io).poll_write(cx, &self.output[self.written..]))? {
+        while self.written_bytes < self.output.len() {
+            match ready!(Pin::new(&mut self.io).poll_write(cx, &self.output[self.written_bytes..]))? {
                 0 => return Poll::Ready(Err(std::io::Error::from(std::io::ErrorKind::WriteZero).into())),
-                count => self.written += count,
+                count => self.written_bytes += count,
             }
         }
         ready!(Pin::new(&mut self.io).poll_flush(cx))?;
-        (self.output, self.written) = (Vec::new(), 0);
+        (self.output, self.written_bytes) = (Vec::new(), 0);
         Poll::Ready(Ok(()))
     }
 
@@ -159,7 +159,7 @@ impl XmlStream {
 
     /// Writes and reads concurrently, until the output is flushed or, with `may_read`, there is input to [scan](XmlStream::scan). Returns
     /// the number of bytes read. This method is cancel safe.
-    pub(super) async fn transfer(&mut self, may_read: bool) -> Result<usize, CloseCause> {
+    pub(super) async fn flush_and_read(&mut self, may_read: bool) -> Result<usize, CloseCause> {
         std::future::poll_fn(|cx| {
             if !self.output.is_empty() && self.poll_flush(cx)?.is_ready() {
                 return Poll::Ready(Ok(0));
@@ -201,7 +201,7 @@ impl XmlStream {
             if let Some(item) = self.scan()? {
                 return Ok(item);
             }
-            self.transfer(true).await?;
+            self.flush_and_read(true).await?;
         }
     }
 
@@ -244,7 +244,7 @@ impl XmlStream {
             self.flush().await?;
             self.io.shutdown().await?;
             for _ in 0..32 {
-                self.transfer(true).await?;
+                self.flush_and_read(true).await?;
             }
             Ok::<_, CloseCause>(())
         };

@@ -19,9 +19,9 @@ use vesta_xmpp::BareJid;
 use super::Failures;
 
 /// Failures per address and account that cause no delay.
-const ALLOWANCE_PER_ACCOUNT: u32 = 3;
+const UNDELAYED_FAILURES_PER_ACCOUNT: u32 = 3;
 /// Failures per address, across all accounts, that cause no delay. Sized for a large network at its login peak.
-const ALLOWANCE_PER_ADDRESS: u32 = 100;
+const UNDELAYED_FAILURES_PER_ADDRESS: u32 = 100;
 /// The maximum delay of an attempt.
 const DELAY_MAX: Duration = Duration::from_secs(8);
 /// The capacity of each failure table, which fits in 4 MiB. A full table drops new entries, so an attacker with enough addresses to fill
@@ -36,8 +36,8 @@ impl Failures {
     pub fn delay(self) -> Duration {
         let excess = self
             .per_account
-            .saturating_sub(ALLOWANCE_PER_ACCOUNT)
-            .max(self.per_address.saturating_sub(ALLOWANCE_PER_ADDRESS));
+            .saturating_sub(UNDELAYED_FAILURES_PER_ACCOUNT)
+            .max(self.per_address.saturating_sub(UNDELAYED_FAILURES_PER_ADDRESS));
         match excess {
             0 => Duration::ZERO,
             _ => Duration::from_millis(125 << excess.min(6)).min(DELAY_MAX),
@@ -181,7 +181,7 @@ mod tests {
     #[test]
     fn t11_failures_across_many_accounts_delay_the_whole_address() {
         let (failed_logins, now) = (FailedLogins::new(FAILURES_TTL), Instant::now());
-        for number in 0..ALLOWANCE_PER_ADDRESS {
+        for number in 0..UNDELAYED_FAILURES_PER_ADDRESS {
             failed_logins.record_failure(ADDRESS, &account(&format!("guest{number}")), now);
         }
         assert_eq!(failed_logins.failures(ADDRESS, &account("juliet"), now).delay(), Duration::ZERO);

@@ -13,7 +13,7 @@ use super::failed_logins::FailedLogins;
 use super::{ClusterReport, FAILURES_TTL, Failures, ReputationStore, Unavailable};
 
 /// The longest ban: ten years.
-const BAN_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+const BAN_DURATION_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// An in-memory reputation store. Its operations never fail.
 #[derive(Debug)]
@@ -49,13 +49,13 @@ impl LocalReputation {
     }
 
     pub(super) fn set_ban(&self, address: IpAddr, duration: Duration) {
-        self.bans.lock().insert(address, Instant::now() + duration.min(BAN_MAX));
+        self.bans.lock().insert(address, Instant::now() + duration.min(BAN_DURATION_MAX));
     }
 
     /// Replaces all bans with `bans`.
     pub(super) fn replace_bans(&self, bans: &HashMap<IpAddr, Duration>) {
         let now = Instant::now();
-        *self.bans.lock() = bans.iter().map(|(address, left)| (*address, now + (*left).min(BAN_MAX))).collect();
+        *self.bans.lock() = bans.iter().map(|(address, left)| (*address, now + (*left).min(BAN_DURATION_MAX))).collect();
     }
 }
 

@@ -21,9 +21,9 @@ use crate::metrics::Metrics;
 /// How long a login waits for the shared store.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(40);
 /// How often connection managers exchange their data.
-const EXCHANGE_EVERY: Duration = Duration::from_secs(1);
+const STORE_EXCHANGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of an exchange, after which the shared store counts as unavailable. No client waits for an exchange.
-const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(1);
+const STORE_EXCHANGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shared reputation store, with a local fallback.
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl ReputationTracker {
     /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local addresses.
     pub(crate) async fn run(&self, local_connections: impl Fn() -> Vec<(IpAddr, u32)>, stop: CancellationToken) {
         let Some(shared) = &self.shared else { return };
-        let mut ticks = tokio::time::interval(EXCHANGE_EVERY);
+        let mut ticks = tokio::time::interval(STORE_EXCHANGE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while stop.run_until_cancelled(ticks.tick()).await.is_some() {
             let exchange = self.exchange(shared.as_ref(), local_connections());
@@ -64,8 +64,8 @@ impl ReputationTracker {
     }
 
     async fn exchange(&self, shared: &dyn ReputationStore, local_connections: Vec<(IpAddr, u32)>) {
-        let report = timeout(EXCHANGE_TIMEOUT, shared.exchange(&local_connections)).await;
-        let report = report.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {EXCHANGE_TIMEOUT:?}"))));
+        let report = timeout(STORE_EXCHANGE_TIMEOUT, shared.exchange(&local_connections)).await;
+        let report = report.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {STORE_EXCHANGE_TIMEOUT:?}"))));
         let before = self.is_shared_available.lock().replace(report.is_ok());
         self.metrics.limits_shared.set(report.is_ok().into());
         match report {
@@ -77,7 +77,7 @@ impl ReputationTracker {
                 tracing::info!("limits are shared with the other connection managers");
                 // The shared store may have lost its data, so publish the bans again.
                 for (address, left) in self.local.bans() {
-                    let _ = timeout(EXCHANGE_TIMEOUT, shared.ban(address, left)).await;
+                    let _ = timeout(STORE_EXCHANGE_TIMEOUT, shared.ban(address, left)).await;
                 }
             }
             Err(reason) => {

@@ -58,7 +58,7 @@ pub(super) fn header(to: &str) -> String {
 }
 
 /// SASL PLAIN for juliet with the password that [`Router::log_in`](super::Router::log_in) accepts.
-pub(super) const PLAIN: &str =
+pub(super) const PLAIN_AUTH_XML: &str =
     "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AGp1bGlldAByMG0zMA==</auth>";
 
 pub(super) fn bind(resource: &str) -> String {
@@ -157,7 +157,7 @@ impl<S: Io> Client<S> {
     /// Opens a stream on an encrypted connection and authenticates.
     pub(super) async fn authenticate(&mut self) {
         self.open(HOSTS[0]).await;
-        self.send(PLAIN).await;
+        self.send(PLAIN_AUTH_XML).await;
         self.expect("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'").await;
         self.expect(">").await;
         self.open(HOSTS[0]).await;

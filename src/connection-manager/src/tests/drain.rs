@@ -7,7 +7,7 @@ use vesta_wire::Epoch;
 use vesta_wire::attach::{EndReason, Inbound, ToManager, ToRouter};
 use vesta_xmpp::stream_error::StreamCondition;
 
-use super::client::{Client, PLAIN};
+use super::client::{Client, PLAIN_AUTH_XML};
 use super::resumption::resumable_client;
 use super::router::session;
 use super::{HOSTS, World, run};
@@ -101,7 +101,7 @@ fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
         assert!(!is_ready());
         let mut reconnected = Client::direct_tls(&world, HOSTS[0]).await;
         reconnected.open(HOSTS[0]).await;
-        reconnected.send(PLAIN).await;
+        reconnected.send(PLAIN_AUTH_XML).await;
         reconnected.expect("<temporary-auth-failure").await;
 
         let mut router = world.dialer.accept("verona").await;

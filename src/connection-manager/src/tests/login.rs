@@ -8,7 +8,7 @@ use vesta_xmpp::sasl::{Answer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, StreamError};
 
-use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, tls_config};
+use super::client::{PLAIN_AUTH_XML, PlaintextClient, STARTTLS, bind, handshake, tls_config};
 use super::router::{SHARD, chat, session};
 use super::{Client, HOSTS, World, run};
 use crate::config::{LimitsConfig, Rate};
@@ -60,7 +60,7 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         let features = juliet.open(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256-PLUS</mechanism>"), "{features}");
         assert!(!features.contains("starttls"), "{features}");
-        juliet.send(PLAIN).await;
+        juliet.send(PLAIN_AUTH_XML).await;
         let bound = async {
             juliet.expect("<success").await;
             juliet.open(HOSTS[0]).await;
@@ -98,7 +98,7 @@ fn failed_authentication_allows_four_retries_and_is_counted() {
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
         for _ in 0..4 {
-            client.send(PLAIN).await;
+            client.send(PLAIN_AUTH_XML).await;
             let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
             let answer = Answer::Denied(SaslCondition::NotAuthorized);
             router.send(ToManager::Answered { request, answer, generation: None }).await;
@@ -108,7 +108,7 @@ fn failed_authentication_allows_four_retries_and_is_counted() {
         let labels = crate::metrics::ByResult { result: crate::metrics::ResultLabel::Failure };
         assert_eq!(world.metrics.authentications.get_or_create(&labels).get(), 4);
         let successful_login = async {
-            client.send(PLAIN).await;
+            client.send(PLAIN_AUTH_XML).await;
             client.expect("<success").await;
             client.open(HOSTS[0]).await;
             client.send(&bind("balcony")).await;
@@ -125,7 +125,7 @@ fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
         let mut old = world.router().await;
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
-        client.send(PLAIN).await;
+        client.send(PLAIN_AUTH_XML).await;
         let ToRouter::Ask { request, .. } = old.next().await else { panic!("expected an Ask frame") };
         let new_leader = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
         let routers =
@@ -157,7 +157,7 @@ fn router_timeout_gives_temporary_auth_failure() {
         let world = World::start_with(|config| config.request_timeout = Duration::from_millis(50));
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
-        client.send(PLAIN).await;
+        client.send(PLAIN_AUTH_XML).await;
         client.expect("<temporary-auth-failure/>").await;
     });
 }
@@ -169,7 +169,7 @@ fn refused_bind_gets_an_error_and_can_be_retried() {
         let mut router = world.router().await;
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
-        client.send(PLAIN).await;
+        client.send(PLAIN_AUTH_XML).await;
         let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
         router.send(ToManager::Answered { request, answer, generation: None }).await;
@@ -194,7 +194,7 @@ fn disconnect_during_bind_ends_the_session_immediately() {
         let mut router = world.router().await;
         let mut client = Client::direct_tls(&world, HOSTS[0]).await;
         client.open(HOSTS[0]).await;
-        client.send(PLAIN).await;
+        client.send(PLAIN_AUTH_XML).await;
         let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
         let answer = Answer::Accepted { server_signature: Vec::new() };
         router.send(ToManager::Answered { request, answer, generation: None }).await;

@@ -6,7 +6,7 @@ use super::client::Client;
 use super::router::{Router, chat};
 use super::{World, run};
 
-const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3'/>";
+const SM_ENABLE_XML: &str = "<enable xmlns='urn:xmpp:sm:3'/>";
 const ACK_REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
 
 fn ack_xml(handled: u32) -> String {
@@ -16,7 +16,7 @@ fn ack_xml(handled: u32) -> String {
 /// Logs Juliet in and enables stream management on her stream.
 async fn client_with_acks(world: &World, router: &mut Router) -> Client {
     let mut juliet = world.connect_juliet(router).await;
-    juliet.send(ENABLE).await;
+    juliet.send(SM_ENABLE_XML).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
     juliet
 }
@@ -28,7 +28,7 @@ fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
         let world = World::start();
         let mut router = world.router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        juliet.send(&format!("<presence/>{ENABLE}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
+        juliet.send(&format!("<presence/>{SM_ENABLE_XML}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         juliet.expect(&ack_xml(0)).await;
         for _ in 0..3 {
@@ -87,7 +87,7 @@ fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
             juliet.send(command).await;
             juliet.expect(failed).await;
         }
-        juliet.send(&format!("{ENABLE}{ENABLE}<presence/>")).await;
+        juliet.send(&format!("{SM_ENABLE_XML}{SM_ENABLE_XML}<presence/>")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         juliet.expect(failed).await;
         router.expect_stanza(7).await;

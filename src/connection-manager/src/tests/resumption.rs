@@ -14,7 +14,7 @@ use super::client::Client;
 use super::router::{Router, chat, leader, session};
 use super::{HOSTS, World, run};
 
-const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
+const SM_ENABLE_XML: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
 
 fn resume_xml(previous: &str, handled: u32) -> String {
     format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
@@ -27,7 +27,7 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
 /// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
 pub(super) async fn resumable_client(world: &World, router: &mut Router) -> (Client, String, Digest) {
     let mut juliet = world.connect_juliet(router).await;
-    juliet.send(ENABLE).await;
+    juliet.send(SM_ENABLE_XML).await;
     let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
         panic!("expected a Resumable event")
     };
@@ -76,7 +76,7 @@ fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
         router.deliver(7, 1, 1, chat("before")).await;
         juliet.expect("before</body></message>").await;
         assert_eq!(router.expect_delivered(7).await, 1);
-        juliet.send(ENABLE).await;
+        juliet.send(SM_ENABLE_XML).await;
         let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
             panic!("expected a Resumable event")
         };
@@ -110,7 +110,7 @@ fn acks_are_enabled_even_when_resumption_is_disabled() {
         let world = World::start_with(|config| config.resumption.timeout = std::time::Duration::ZERO);
         let mut router = world.router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        juliet.send(ENABLE).await;
+        juliet.send(SM_ENABLE_XML).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
         assert!(router.received_only_pings());
     });

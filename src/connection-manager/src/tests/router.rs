@@ -20,7 +20,7 @@ pub(super) const SHARD: ShardId = ShardId(0);
 /// Gives the test the router's end of each link that the manager dials.
 #[derive(Default)]
 pub(super) struct Dialer {
-    dialled: Mutex<HashMap<String, LinkQueue>>,
+    links_by_address: Mutex<HashMap<String, LinkQueue>>,
 }
 
 type LinkQueue = (mpsc::UnboundedSender<RouterLink>, Option<mpsc::UnboundedReceiver<RouterLink>>);
@@ -35,8 +35,8 @@ impl Dialer {
     }
 
     fn with_queue<R>(&self, address: &str, action: impl FnOnce(&mut LinkQueue) -> R) -> R {
-        let mut dialled = self.dialled.lock();
-        action(dialled.entry(address.to_owned()).or_insert_with(|| {
+        let mut links_by_address = self.links_by_address.lock();
+        action(links_by_address.entry(address.to_owned()).or_insert_with(|| {
             let (sender, receiver) = mpsc::unbounded_channel();
             (sender, Some(receiver))
         }))

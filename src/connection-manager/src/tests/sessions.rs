@@ -541,7 +541,7 @@ fn data_pipelined_after_bind_is_not_lost() {
         let mut juliet = Client::direct_tls(&world, HOSTS[0]).await;
         let client = async {
             juliet.open(HOSTS[0]).await;
-            juliet.send(super::client::PLAIN).await;
+            juliet.send(super::client::PLAIN_AUTH_XML).await;
             juliet.expect("<success").await;
             juliet.expect(">").await;
             juliet.open(HOSTS[0]).await;

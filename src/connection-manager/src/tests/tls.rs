@@ -210,7 +210,7 @@ fn base64(bytes: &[u8]) -> String {
         let word = chunk.iter().fold(0u32, |word, byte| word << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
         for at in 0..4 {
             let digit = (word >> (18 - 6 * at) & 63) as usize;
-            text.push(if at > chunk.len() { '=' } else { char::from(DIGITS[digit]) });
+            text.push(if at > chunk.len() { '=' } else { char::from(BASE64_ALPHABET[digit]) });
         }
     }
     text
@@ -219,7 +219,7 @@ fn base64(bytes: &[u8]) -> String {
 fn from_base64(text: &str) -> String {
     let mut bytes = Vec::new();
     let (mut word, mut bits) = (0u32, 0);
-    for digit in text.bytes().filter_map(|byte| DIGITS.iter().position(|digit| *digit == byte)) {
+    for digit in text.bytes().filter_map(|byte| BASE64_ALPHABET.iter().position(|digit| *digit == byte)) {
         word = word << 6 | digit as u32;
         bits += 6;
         if bits >= 8 {
@@ -230,7 +230,7 @@ fn from_base64(text: &str) -> String {
     String::from_utf8(bytes).expect("UTF-8")
 }
 
-const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+const BASE64_ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 #[test]
 fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {

@@ -2,14 +2,14 @@
 
 use tokio::io::AsyncWriteExt;
 
-use super::client::{PLAIN, PlaintextClient, STARTTLS, bind, handshake, header, tls_config};
+use super::client::{PLAIN_AUTH_XML, PlaintextClient, STARTTLS, bind, handshake, header, tls_config};
 use super::{Client, HOSTS, Router, World, run};
 
 /// Logs in over TLS with `whitespace` before and after every element.
 async fn log_in(mut client: Client, router: &mut Router, session: u64, whitespace: &str) {
     let steps = async {
         let header = header(HOSTS[0]);
-        let wrapped = PLAIN.replace("AGp1bGll", &format!("{whitespace}AGp1bGll{whitespace}"));
+        let wrapped = PLAIN_AUTH_XML.replace("AGp1bGll", &format!("{whitespace}AGp1bGll{whitespace}"));
         for (element, answer) in [
             (header.as_str(), "</stream:features>"),
             (&wrapped, "<success "),
@@ -56,7 +56,7 @@ fn whitespace_is_discarded_with_direct_tls() {
 fn other_bytes_or_endless_whitespace_before_the_handshake_close_the_connection() {
     run(async {
         let world = World::start();
-        for bytes in [format!("\n{PLAIN}"), " ".repeat(50_000)] {
+        for bytes in [format!("\n{PLAIN_AUTH_XML}"), " ".repeat(50_000)] {
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
             plaintext.open(HOSTS[0]).await;
             plaintext.send(STARTTLS).await;

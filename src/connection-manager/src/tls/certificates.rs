@@ -78,7 +78,7 @@ impl Entry {
         };
         let last_fingerprint = Mutex::new(fingerprint(&files));
         let loaded = ArcSwap::from_pointee(match in_memory {
-            Some(issued) => parse(provider, &files, issued.chain.as_bytes(), issued.key.as_bytes())?,
+            Some(issued) => parse_host_tls(provider, &files, issued.chain.as_bytes(), issued.key.as_bytes())?,
             None => read(provider, &files)?,
         });
         Ok(Arc::new(Self { files, loaded, last_fingerprint }))
@@ -136,7 +136,7 @@ impl Certificates {
     /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
-        entry.loaded.store(Arc::new(parse(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
+        entry.loaded.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
         if entry.files.key.exists() {
             let mut seen = entry.last_fingerprint.lock();
             self_signed::replace(&entry.files, chain, key)?;
@@ -198,15 +198,15 @@ pub(super) fn names_in(path: &Path) -> Result<Vec<String>, TlsError> {
     let chain = parse_chain(path, &read_file(path)?)?;
     let (_, leaf) = X509Certificate::from_der(&chain[0])
         .map_err(|error| TlsError::Content { path: path.to_owned(), reason: error.to_string() })?;
-    Ok(names(&leaf).collect())
+    Ok(certificate_names(&leaf).collect())
 }
 
 fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
-    parse(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
+    parse_host_tls(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
 }
 
 /// Builds a host's TLS configuration from PEM data. `files` only supplies the host name and the paths for error messages.
-fn parse(
+fn parse_host_tls(
     provider: &Arc<CryptoProvider>,
     files: &HostCertificate,
     chain: &[u8],
@@ -282,7 +282,7 @@ fn inspect_leaf(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Op
         }
         Some(_) => {}
     }
-    if !names(&certificate).any(|name| name_matches_host(&name, &server_name(&files.host))) {
+    if !certificate_names(&certificate).any(|name| name_matches_host(&name, &server_name(&files.host))) {
         tracing::warn!(host = files.host, %path, "the certificate does not cover this domain, so clients will reject it; replace it");
     }
     Ok(end_point_digest(&certificate).map(|algorithm| digest::digest(algorithm, leaf).as_ref().to_vec()))
@@ -305,17 +305,17 @@ fn end_point_digest(certificate: &X509Certificate<'_>) -> Option<&'static digest
 }
 
 /// The DNS names and addresses in subjectAltName. The common name is ignored (RFC 9525 §2).
-fn names(certificate: &X509Certificate<'_>) -> impl Iterator<Item = String> {
+fn certificate_names(certificate: &X509Certificate<'_>) -> impl Iterator<Item = String> {
     let names = certificate.subject_alternative_name().ok().flatten();
     let names = names.map(|extension| extension.value.general_names.clone()).unwrap_or_default();
     names.into_iter().filter_map(|name| match name {
         GeneralName::DNSName(name) => Some(name.to_ascii_lowercase()),
-        GeneralName::IPAddress(bytes) => ip_address(bytes),
+        GeneralName::IPAddress(bytes) => format_ip_address(bytes),
         _ => None,
     })
 }
 
-fn ip_address(bytes: &[u8]) -> Option<String> {
+fn format_ip_address(bytes: &[u8]) -> Option<String> {
     match bytes.len() {
         4 => <[u8; 4]>::try_from(bytes).ok().map(|bytes| std::net::Ipv4Addr::from(bytes).to_string()),
         16 => <[u8; 16]>::try_from(bytes).ok().map(|bytes| std::net::Ipv6Addr::from(bytes).to_string()),

@@ -15,7 +15,7 @@ use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 use super::TlsError;
 
 /// `id-on-xmppAddr` (RFC 6120 §13.7.1.4).
-const XMPP_ADDR: &str = "1.3.6.1.5.5.7.8.5";
+const XMPP_ADDR_OID: &str = "1.3.6.1.5.5.7.8.5";
 
 /// The CAs that issue a virtual host's client certificates.
 #[derive(Clone, Debug)]
@@ -56,6 +56,6 @@ impl ClientCa {
 fn xmpp_address(name: &GeneralName<'_>) -> Option<BareJid> {
     let GeneralName::OtherName(oid, value) = name else { return None };
     // The string is inside an explicit tag.
-    let (_, tagged) = Any::from_der(value).ok().filter(|_| oid.to_id_string() == XMPP_ADDR)?;
+    let (_, tagged) = Any::from_der(value).ok().filter(|_| oid.to_id_string() == XMPP_ADDR_OID)?;
     BareJid::parse(Utf8String::from_der(tagged.data).ok()?.1.as_ref()).ok()
 }

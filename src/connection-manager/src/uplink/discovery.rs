@@ -10,13 +10,13 @@ use vesta_wire::attach::RouterInfo;
 
 use super::Uplink;
 use super::backoff::Backoff;
-use super::peer::{REDIAL_FIRST, REDIAL_MAX};
+use super::peer::{REDIAL_DELAY_MIN, REDIAL_DELAY_MAX};
 
 impl Uplink {
     /// Tries the configured names in order whenever no router is linked.
     pub(super) async fn discover_routers(self: Arc<Self>, names: Vec<Arc<str>>) {
-        let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
-        let mut changes = self.changes.subscribe();
+        let mut backoff = Backoff::new(REDIAL_DELAY_MIN, REDIAL_DELAY_MAX);
+        let mut changes = self.route_changes.subscribe();
         loop {
             for name in &names {
                 if changes.wait_for(|_| !self.routes.read().has_links()).await.is_err() {
@@ -42,7 +42,7 @@ impl Uplink {
     /// Replaces the list of routers and dials the unlinked ones. A removed router is no longer dialled.
     pub(super) fn set_routers(self: &Arc<Self>, routers: Vec<RouterInfo>) {
         *self.routers.lock() = routers;
-        self.changes.send_modify(|count| *count += 1);
+        self.route_changes.send_modify(|count| *count += 1);
         self.add_peers();
     }
 
@@ -61,7 +61,7 @@ impl Uplink {
         let at_address =
             || self.routers.lock().iter().filter(|it| *it.address == *address).cloned().collect::<Vec<_>>();
         let is_linked = || at_address().iter().any(|router| self.routes.read().is_linked(router.node));
-        self.changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
+        self.route_changes.subscribe().wait_for(|_| !is_linked()).await.ok()?;
         at_address().pop()
     }
 }

@@ -145,7 +145,7 @@ impl Uplink {
             }
         }
         if recipients > 0 {
-            self.metrics.stanza_delivered(stanza, recipients, trace);
+            self.metrics.record_stanza_delivered(stanza, recipients, trace);
         }
         is_handled && !is_refused
     }

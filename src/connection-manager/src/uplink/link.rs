@@ -21,7 +21,7 @@ pub(super) struct RouterLink {
     pub(super) version: u32,
     sender: mpsc::Sender<ToRouter>,
     /// Sessions that found the link full. Each appears about once, so the number of sessions bounds the queue.
-    stalled: Mutex<VecDeque<Arc<Session>>>,
+    stalled_sessions: Mutex<VecDeque<Arc<Session>>>,
     stall_notify: Notify,
     /// `None` once the link is lost.
     pending: Mutex<Option<HashMap<RequestId, oneshot::Sender<Reply>>>>,
@@ -33,11 +33,11 @@ pub(super) struct RouterLink {
 #[derive(Debug, Default)]
 struct Receipts {
     /// The highest receipt number received.
-    last: u64,
+    last_received: u64,
     /// The highest receipt number confirmed to the router.
-    confirmed: u64,
+    last_confirmed: u64,
     /// The unconfirmed receipt numbers whose stanzas were refused.
-    refused: Vec<u64>,
+    refused_receipts: Vec<u64>,
     /// Sessions that were sent stanzas but are unknown to this manager.
     unknown_sessions: BTreeSet<(SessionId, Epoch)>,
 }
@@ -65,7 +65,7 @@ impl RouterLink {
             node,
             version,
             sender,
-            stalled: Mutex::default(),
+            stalled_sessions: Mutex::default(),
             stall_notify: Notify::new(),
             pending: Mutex::new(Some(HashMap::default())),
             next_request: AtomicU64::new(1),
@@ -92,9 +92,9 @@ impl RouterLink {
             return;
         }
         let mut receipts = self.receipts.lock();
-        receipts.last = receipt;
+        receipts.last_received = receipt;
         if !is_accepted {
-            receipts.refused.push(receipt);
+            receipts.refused_receipts.push(receipt);
         }
     }
 
@@ -113,33 +113,33 @@ impl RouterLink {
             permit.send(ToRouter::Inbound { session, epoch, sequence: Sequence(1), event });
             receipts.unknown_sessions.pop_first();
         }
-        if receipts.last > receipts.confirmed
+        if receipts.last_received > receipts.last_confirmed
             && let Ok(permit) = self.try_reserve()
         {
-            receipts.confirmed = receipts.last;
-            permit.send(ToRouter::Taken { receipt: receipts.last, refused: std::mem::take(&mut receipts.refused) });
+            receipts.last_confirmed = receipts.last_received;
+            permit.send(ToRouter::Taken { receipt: receipts.last_received, refused: std::mem::take(&mut receipts.refused_receipts) });
         }
     }
 
     /// Queues a session to continue sending when the link has capacity.
     pub(super) fn queue_stalled(&self, session: &Arc<Session>) {
-        self.stalled.lock().push_back(session.clone());
+        self.stalled_sessions.lock().push_back(session.clone());
         self.stall_notify.notify_one();
     }
 
     /// Resumes stalled sessions whenever the link has capacity again. Returns only when the link is lost. Cancel-safe.
     pub(super) async fn resume_stalled(&self) {
         loop {
-            while self.stalled.lock().is_empty() {
+            while self.stalled_sessions.lock().is_empty() {
                 self.stall_notify.notified().await;
             }
             // The permit is released immediately, because the sessions reserve their own.
             if self.sender.reserve().await.is_err() {
                 return;
             }
-            let waiting = self.stalled.lock().len();
+            let waiting = self.stalled_sessions.lock().len();
             for _ in 0..waiting {
-                let Some(session) = self.stalled.lock().pop_front() else { break };
+                let Some(session) = self.stalled_sessions.lock().pop_front() else { break };
                 session.send_pending();
                 if self.sender.capacity() == 0 {
                     break;
@@ -173,7 +173,7 @@ impl RouterLink {
     pub(super) fn handle_loss(&self) {
         let pending = self.pending.lock().take();
         drop(pending);
-        self.stalled.lock().clear();
+        self.stalled_sessions.lock().clear();
     }
 }
 

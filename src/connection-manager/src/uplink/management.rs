@@ -16,14 +16,14 @@ const ACK_REQUEST_STANZAS: u64 = 8;
 /// a backlog, and the router rejects a flood of stanzas instead of ending that client's session.
 const ACK_REQUEST_BYTES: u32 = 32 * 1024;
 /// Unwritten or unacked bytes at which a client's burst is throttled. Even with the responses in flight, the outbox stays below 4 MiB.
-pub(crate) const BACKLOG_BYTES: usize = 1024 * 1024;
+pub(crate) const BACKLOG_THRESHOLD_BYTES: usize = 1024 * 1024;
 /// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
-const BACKLOG_STANZAS: usize = 900;
+const BACKLOG_THRESHOLD_STANZAS: usize = 900;
 /// After this many idle-session sweeps without an ack, a backlog no longer throttles the client.
-const STALLED_SWEEPS: u8 = 2;
+const STALLED_SWEEPS_MAX: u8 = 2;
 /// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
-const CHUNK_STANZAS: usize = 64;
-const CHUNK_BYTES: usize = 256 * 1024;
+const RESTORE_CHUNK_STANZAS: usize = 64;
+const RESTORE_CHUNK_BYTES: usize = 256 * 1024;
 
 /// The XEP-0198 state of a stream. It does no I/O: the session writes the acks and ack requests.
 #[derive(Debug)]
@@ -207,8 +207,8 @@ impl StreamManagement {
 
     /// Whether so much is unacked that the client's own stanzas should wait for its next ack.
     pub(super) fn has_backlog(&self) -> bool {
-        (self.unacked_bytes >= BACKLOG_BYTES || self.unacked_queue.len() >= BACKLOG_STANZAS)
-            && self.stalled_sweeps < STALLED_SWEEPS
+        (self.unacked_bytes >= BACKLOG_THRESHOLD_BYTES || self.unacked_queue.len() >= BACKLOG_THRESHOLD_STANZAS)
+            && self.stalled_sweeps < STALLED_SWEEPS_MAX
     }
 
     /// Whether `<enabled/>` still waits for the router's confirmation. All later output to the client waits with it.
@@ -239,9 +239,9 @@ impl StreamManagement {
         let mut bytes = 0;
         let begin = (0..end)
             .rev()
-            .take(CHUNK_STANZAS)
+            .take(RESTORE_CHUNK_STANZAS)
             .take_while(|at| {
-                let fits = bytes < CHUNK_BYTES;
+                let fits = bytes < RESTORE_CHUNK_BYTES;
                 bytes += self.unacked_queue[*at].weight();
                 fits
             })
@@ -309,13 +309,13 @@ mod tests {
     #[test]
     fn unacked_stanzas_are_restored_in_chunks_newest_first() {
         let mut management = new(0, 100);
-        let count = CHUNK_STANZAS + 10;
+        let count = RESTORE_CHUNK_STANZAS + 10;
         (1..=count).for_each(|id| management.push_unacked(message(id)));
         let received = Sequence(100 + count as u64);
         management.handle_ack(3, received).expect("the ack count is valid");
         management.schedule_restore(Some(received));
         let (last, newest) = management.next_restore_chunk().expect("a chunk");
-        assert_eq!((last, newest.len(), newest.last()), (received, CHUNK_STANZAS, Some(&message(count))));
+        assert_eq!((last, newest.len(), newest.last()), (received, RESTORE_CHUNK_STANZAS, Some(&message(count))));
         management.handle_ack(5, received).expect("the ack count is valid");
         management.push_unacked(message(count + 1));
         let (last, oldest) = management.next_restore_chunk().expect("a chunk");
@@ -327,13 +327,13 @@ mod tests {
     #[test]
     fn backlog_throttling_ends_when_the_client_acks_or_stalls() {
         let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
-        let large = Envelope { content: vec![b' '; BACKLOG_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
+        let large = Envelope { content: vec![b' '; BACKLOG_THRESHOLD_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
         (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
         assert!(
             management.has_backlog() && management.should_request_ack(Sequence(4)),
             "a backlog triggers an ack request even for few stanzas"
         );
-        (0..STALLED_SWEEPS).for_each(|_| management.count_stalled_sweep());
+        (0..STALLED_SWEEPS_MAX).for_each(|_| management.count_stalled_sweep());
         assert!(!management.has_backlog());
         management.handle_ack(1, Sequence(4)).expect("the ack count is valid");
         assert!(management.has_backlog());

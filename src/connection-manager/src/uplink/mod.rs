@@ -67,7 +67,7 @@ pub(crate) struct Uplink {
     outgoing_limits: OutgoingLimits,
     routes: RwLock<Routes>,
     /// Counts route changes, so that tasks can wait for one.
-    changes: watch::Sender<u64>,
+    route_changes: watch::Sender<u64>,
     sessions: Registry,
     relays: relay::Relays,
     /// Receives the routers' requests to open streams to other servers.
@@ -105,7 +105,7 @@ impl Uplink {
                 stanzas: config.limits.outgoing_stanzas,
             },
             routes: RwLock::default(),
-            changes: watch::Sender::new(0),
+            route_changes: watch::Sender::new(0),
             sessions: Registry::new(),
             relays: Default::default(),
             dial_sender: Default::default(),
@@ -151,7 +151,7 @@ impl Uplink {
 
     /// Waits until [`Uplink::reaches_all_leaders`].
     pub(crate) async fn wait_for_all_leaders(&self) {
-        let mut changes = self.changes.subscribe();
+        let mut changes = self.route_changes.subscribe();
         while !self.reaches_all_leaders() && changes.changed().await.is_ok() {}
     }
 
@@ -182,13 +182,13 @@ impl Uplink {
             self.attach_shard(*shard, true);
         }
         if !changed.is_empty() {
-            self.changes.send_modify(|count| *count += 1);
+            self.route_changes.send_modify(|count| *count += 1);
         }
     }
 
     /// Attaches a shard's sessions to its leader. Returns their number.
     fn attach_shard(&self, shard: ShardId, force: bool) -> usize {
-        let sessions = self.sessions.of_shard(shard);
+        let sessions = self.sessions.sessions_of_shard(shard);
         sessions.iter().for_each(|session| self.attach(session, force));
         sessions.len()
     }
@@ -260,8 +260,8 @@ impl fmt::Debug for BoundHandle {
 }
 
 /// Allocates the id of a new stream.
-pub(crate) fn next_stream() -> StreamId {
+pub(crate) fn next_stream_id() -> StreamId {
     use std::sync::atomic::{AtomicU64, Ordering};
-    static NEXT: AtomicU64 = AtomicU64::new(1);
-    StreamId(NEXT.fetch_add(1, Ordering::Relaxed))
+    static NEXT_STREAM_ID: AtomicU64 = AtomicU64::new(1);
+    StreamId(NEXT_STREAM_ID.fetch_add(1, Ordering::Relaxed))
 }

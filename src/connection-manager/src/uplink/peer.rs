@@ -15,9 +15,9 @@ use super::backoff::Backoff;
 use super::link::RouterLink;
 
 /// The first pause before dialling again.
-pub(super) const REDIAL_FIRST: Duration = Duration::from_millis(100);
+pub(super) const REDIAL_DELAY_MIN: Duration = Duration::from_millis(100);
 /// The longest pause before dialling again.
-pub(super) const REDIAL_MAX: Duration = Duration::from_secs(3);
+pub(super) const REDIAL_DELAY_MAX: Duration = Duration::from_secs(3);
 /// Timeout for a router's welcome.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval of the link's periodic checks.
@@ -37,7 +37,7 @@ impl Uplink {
     }
 
     async fn maintain_link(self: Arc<Self>, info: RouterInfo) {
-        let mut backoff = Backoff::new(REDIAL_FIRST, REDIAL_MAX);
+        let mut backoff = Backoff::new(REDIAL_DELAY_MIN, REDIAL_DELAY_MAX);
         while let Some(info) = self.next_router_to_dial(&info.address).await {
             match self.connect_and_serve(&info).await {
                 Ok(()) => {
@@ -80,7 +80,7 @@ impl Uplink {
             if !routes.set_shards(shards) {
                 return Err(refused("it belongs to a cluster with a different number of shards"));
             }
-            if !routes.link_up(&link) {
+            if !routes.add_link(&link) {
                 return Err(refused("it is already connected at another address"));
             }
         }
@@ -91,7 +91,7 @@ impl Uplink {
         self.update_leaders(leaders);
         // Also announce the sessions of shards whose leader was already known before the link came up.
         Span::current().record("xmpp.sessions", guard.attach_led_shards());
-        self.changes.send_modify(|count| *count += 1);
+        self.route_changes.send_modify(|count| *count += 1);
         Ok((guard, channel))
     }
 
@@ -149,17 +149,17 @@ struct LinkGuard {
 impl LinkGuard {
     /// Announces the sessions of the shards that the router leads. Returns their number.
     fn attach_led_shards(&self) -> usize {
-        let led = self.uplink.routes.read().led_by(self.link.node);
+        let led = self.uplink.routes.read().shards_led_by(self.link.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()
     }
 }
 
 impl Drop for LinkGuard {
     fn drop(&mut self) {
-        self.uplink.routes.write().link_down(&self.link);
+        self.uplink.routes.write().remove_link(&self.link);
         self.uplink.metrics.router_links.dec();
         self.link.handle_loss();
-        self.uplink.changes.send_modify(|count| *count += 1);
+        self.uplink.route_changes.send_modify(|count| *count += 1);
         self.uplink.for_each_session(|session| self.uplink.attach(session, false));
     }
 }

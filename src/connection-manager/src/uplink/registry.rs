@@ -47,7 +47,7 @@ impl Registry {
     }
 
     /// The sessions of a shard.
-    pub(super) fn of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
+    pub(super) fn sessions_of_shard(&self, shard: ShardId) -> Vec<Arc<Session>> {
         let stripe = self.stripe(shard).lock();
         stripe.values().filter(|session| session.id.shard == shard).cloned().collect()
     }

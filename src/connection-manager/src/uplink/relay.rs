@@ -16,7 +16,7 @@ use super::link::RouterLink;
 /// How often a pending request probes that its recipient and its router are still reachable.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// Requests from other managers that wait to be dispatched. Further ones are dropped, and time out.
-const INCOMING_MAX: usize = 4096;
+const INCOMING_REQUESTS_MAX: usize = 4096;
 
 /// Why a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl Uplink {
 
     /// Returns the queue of requests from other managers. Only the receiver from the first call gets requests.
     pub(crate) fn relayed_requests(&self) -> mpsc::Receiver<Incoming> {
-        let (sender, receiver) = mpsc::channel(INCOMING_MAX);
+        let (sender, receiver) = mpsc::channel(INCOMING_REQUESTS_MAX);
         self.relays.incoming.get_or_init(|| sender);
         receiver
     }

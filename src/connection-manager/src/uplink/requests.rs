@@ -20,9 +20,9 @@ use super::link::Reply;
 use super::{BoundHandle, Uplink, resumption};
 
 /// The first pause before a retry, unless a leader update arrives earlier.
-const RETRY_FIRST: Duration = Duration::from_millis(50);
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 /// The longest pause before a retry.
-const RETRY_MAX: Duration = Duration::from_secs(1);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 /// How long a login waits for a leader that has been unreachable for a long time. It is not zero, because clients would retry even faster
 /// when no other connection manager can serve them either.
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -109,7 +109,7 @@ impl Uplink {
                 Ok(handle)
             }
             Some(Reply { frame: ToManager::Bound { result: Err(error), .. }, .. }) => Err(error),
-            _ => Err(unavailable()),
+            _ => Err(unavailable_error()),
         }
     }
 
@@ -126,7 +126,7 @@ impl Uplink {
         details: StreamDetails,
     ) -> Result<(BoundHandle, u32), Refusal> {
         let failed = |condition, reason| {
-            self.metrics.resumption_refused(&account, reason);
+            self.metrics.record_resumption_refused(&account, reason);
             Refusal::Failed { condition, handled: None }
         };
         let (session, digest) =
@@ -160,7 +160,7 @@ impl Uplink {
         let reply = self.request(&account, frame).await;
         match reply.map(|reply| reply.frame) {
             Some(ToManager::Registered { stanza, .. }) => Some(Arc::unwrap_or_clone(stanza)),
-            _ => stanza.error(&unavailable()),
+            _ => stanza.error(&unavailable_error()),
         }
     }
 
@@ -229,9 +229,9 @@ impl Uplink {
         frame: impl Fn(RequestId) -> ToRouter,
     ) -> Option<Reply> {
         let attempts = async {
-            let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
+            let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
             loop {
-                let mut changes = self.changes.subscribe();
+                let mut changes = self.route_changes.subscribe();
                 let link = self.link_of_account(account);
                 if let Some(link) = link
                     && let Some(reply) = link.request(&frame).await
@@ -257,6 +257,6 @@ impl Uplink {
     }
 }
 
-fn unavailable() -> StanzaError {
+fn unavailable_error() -> StanzaError {
     StanzaError::new(Condition::ResourceConstraint).with_text("The server is temporarily unavailable. Try again later.")
 }

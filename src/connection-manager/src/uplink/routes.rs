@@ -70,7 +70,7 @@ impl Routes {
     }
 
     /// Adds a new link. Returns `false` if a link to that router already exists.
-    pub(super) fn link_up(&mut self, link: &Arc<RouterLink>) -> bool {
+    pub(super) fn add_link(&mut self, link: &Arc<RouterLink>) -> bool {
         if self.links.contains_key(&link.node) {
             return false;
         }
@@ -94,14 +94,14 @@ impl Routes {
     }
 
     /// Removes a lost link.
-    pub(super) fn link_down(&mut self, link: &Arc<RouterLink>) {
+    pub(super) fn remove_link(&mut self, link: &Arc<RouterLink>) {
         if self.links.get(&link.node).is_some_and(|stored| Arc::ptr_eq(stored, link)) {
             self.links.remove(&link.node);
         }
     }
 
     /// The shards that a router leads.
-    pub(super) fn led_by(&self, node: NodeId) -> Vec<ShardId> {
+    pub(super) fn shards_led_by(&self, node: NodeId) -> Vec<ShardId> {
         self.leaders.iter().filter(|(_, (_, leader))| *leader == Some(node)).map(|(shard, _)| *shard).collect()
     }
 }
@@ -130,7 +130,7 @@ mod tests {
             assert_eq!(routes.update_leader(update), is_applied, "{update:?}");
         }
         assert_eq!(routes.term(ShardId(3)), Term(3));
-        assert_eq!(routes.led_by(NodeId(2)), [ShardId(3)]);
+        assert_eq!(routes.shards_led_by(NodeId(2)), [ShardId(3)]);
     }
 
     #[test]

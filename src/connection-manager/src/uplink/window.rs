@@ -16,7 +16,7 @@ const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE)
 /// The maximum bytes in flight to the router.
 pub(crate) const BYTES_MAX: usize = 1024 * 1024;
 /// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
-pub(crate) const REQUESTS_MAX: usize = 4;
+pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 4;
 /// Limits, in events and in bytes, on reading ahead to reach the client's acks, which follow its other stanzas on the socket.
 const READ_AHEAD_STANZAS: usize = 16_384;
 const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
@@ -103,7 +103,7 @@ impl Window {
         sent < STANZAS_MAX
             && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(size_bytes).sum::<u32>() as usize) < BYTES_MAX)
             && (!may_have_large_response(next)
-                || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_MAX)
+                || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_IN_FLIGHT_MAX)
     }
 
     /// Records the latency, and ends the traces, of the messages that [`Window::accept`] is about to remove.
@@ -218,12 +218,12 @@ mod tests {
     #[test]
     fn in_flight_requests_are_limited_and_stanza_order_is_kept() {
         let mut window = Window::default();
-        for _ in 0..REQUESTS_MAX + 1 {
+        for _ in 0..REQUESTS_IN_FLIGHT_MAX + 1 {
             window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
             window.push(stanza());
         }
-        assert_eq!(drain_sendable(&mut window), 2 * REQUESTS_MAX);
-        assert_eq!(window.last_sent(), Sequence(2 * REQUESTS_MAX as u64));
+        assert_eq!(drain_sendable(&mut window), 2 * REQUESTS_IN_FLIGHT_MAX);
+        assert_eq!(window.last_sent(), Sequence(2 * REQUESTS_IN_FLIGHT_MAX as u64));
         window.accept(Sequence(1));
         assert_eq!(drain_sendable(&mut window), 2);
     }

@@ -9,7 +9,7 @@ use vesta_xmpp::Element;
 use super::server::{Connection, Scheme};
 use super::{HttpError, Request, Web, caller};
 
-const XRD: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
+const XRD_NAMESPACE: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
 const TTL_SECONDS: u32 = 3600;
 
 pub(super) fn respond(
@@ -26,9 +26,9 @@ pub(super) fn respond(
         ("urn:xmpp:alt-connections:xbosh", format!("{http}/http-bind")),
     ];
     if !is_json {
-        let links = links.map(|(rel, href)| Element::new(XRD, "Link").with("rel", rel).with("href", href));
+        let links = links.map(|(rel, href)| Element::new(XRD_NAMESPACE, "Link").with("rel", rel).with("href", href));
         let mut xml = b"<?xml version='1.0' encoding='utf-8'?>".to_vec();
-        Element::new(XRD, "XRD").with_children(links).write(&mut xml, "");
+        Element::new(XRD_NAMESPACE, "XRD").with_children(links).write(&mut xml, "");
         return Ok(([(header::CONTENT_TYPE, "application/xrd+xml")], xml).into_response());
     }
     let mut links = links.map(|(rel, href)| json!({ "rel": rel, "href": href }));

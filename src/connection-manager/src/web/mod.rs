@@ -140,7 +140,7 @@ impl Web {
     }
 
     /// Builds the 429 response for an address or account that has exceeded its quota of a resource pool, and counts it in the metrics.
-    fn over_quota(&self, text: impl Into<String>) -> HttpError {
+    fn over_quota_error(&self, text: impl Into<String>) -> HttpError {
         self.shared.metrics.record_limit(crate::metrics::LimitLabel::Share);
         HttpError::new(StatusCode::TOO_MANY_REQUESTS, text)
     }

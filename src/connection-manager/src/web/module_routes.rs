@@ -9,7 +9,7 @@ use vesta_xmpp::{BareJid, Element};
 
 use super::{HttpError, Request, Web};
 
-pub(super) const PREFIX: &str = "/modules/";
+pub(super) const PATH_PREFIX: &str = "/modules/";
 const NAMESPACE: &str = "urn:vesta:http";
 const BODY_BYTES_MAX: usize = 16 * 1024;
 const TARGET_BYTES_MAX: usize = 4 * 1024;
@@ -19,7 +19,7 @@ const CONTENT_SECURITY_POLICY: &str =
 
 pub(super) async fn respond(web: &Web, request: Request) -> Result<Response, HttpError> {
     let (head, body) = request.into_parts();
-    let (target, query) = (&head.uri.path()[PREFIX.len()..], head.uri.query().unwrap_or_default());
+    let (target, query) = (&head.uri.path()[PATH_PREFIX.len()..], head.uri.query().unwrap_or_default());
     if target.len() + query.len() > TARGET_BYTES_MAX {
         return Err(HttpError::new(StatusCode::URI_TOO_LONG, "The URL is longer than 4 KiB."));
     }

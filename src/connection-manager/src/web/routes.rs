@@ -39,9 +39,9 @@ impl Route {
             "/http-bind" => Route::Bosh,
             "/.well-known/host-meta" => Route::HostMeta { is_json: false },
             "/.well-known/host-meta.json" => Route::HostMeta { is_json: true },
-            _ if path.starts_with(files::PREFIX) && request.method() == Method::PUT => Route::Upload,
-            _ if path.starts_with(files::PREFIX) => Route::Download,
-            _ if path.starts_with(module_routes::PREFIX) => Route::Module,
+            _ if path.starts_with(files::PATH_PREFIX) && request.method() == Method::PUT => Route::Upload,
+            _ if path.starts_with(files::PATH_PREFIX) => Route::Download,
+            _ if path.starts_with(module_routes::PATH_PREFIX) => Route::Module,
             "" | "/chat" => Route::Chat,
             _ if path.starts_with("/chat/") => Route::Chat,
             _ => Route::Unknown,
@@ -127,19 +127,19 @@ async fn dispatch(
     }
     match route {
         Route::Unknown => Err(HttpError::not_found()),
-        _ if request.method() == Method::OPTIONS => Ok(preflight(methods)),
+        _ if request.method() == Method::OPTIONS => Ok(preflight_response(methods)),
         Route::WebSocket => websocket::upgrade(web, connection, client, request),
         Route::Bosh => bosh::respond(web, client, request).await,
         Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
         Route::Upload => files::upload(web, request).await,
         Route::Download => files::download(web, client, request.into_parts().0).await,
-        Route::Challenge => challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await,
+        Route::Challenge => serve_acme_challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await,
         Route::Module => module_routes::respond(web, request).await,
         Route::Chat => chat::respond(web, request).await,
     }
 }
 
-fn preflight(methods: &'static str) -> Response {
+fn preflight_response(methods: &'static str) -> Response {
     let headers = [
         (header::ACCESS_CONTROL_ALLOW_METHODS, methods),
         (header::ACCESS_CONTROL_ALLOW_HEADERS, "Content-Type, Range"),
@@ -148,7 +148,7 @@ fn preflight(methods: &'static str) -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
-async fn challenge(web: &Web, token: String) -> Result<Response, HttpError> {
+async fn serve_acme_challenge(web: &Web, token: String) -> Result<Response, HttpError> {
     let response = crate::acme::challenge_response(&web.shared, &token).await?;
     response.map(IntoResponse::into_response).ok_or_else(HttpError::not_found)
 }

@@ -27,7 +27,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 /// The largest request head, and the buffer size for bodies.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// Concurrent requests on one HTTP/2 connection.
-const STREAMS_MAX: u32 = 32;
+const HTTP2_STREAMS_MAX: u32 = 32;
 
 /// The kinds of web listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,10 +95,10 @@ impl Web {
         let io = TokioIo::new(transport);
         let outcome = if is_http2 {
             let mut builder = http2::Builder::new(Executor(self.clone()));
-            builder.max_concurrent_streams(STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
+            builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
             // Each stream has its own part of the connection's window, or uploads that wait would block the running ones.
             let window = self.shared.admission.budgets.stream_window;
-            builder.initial_connection_window_size(STREAMS_MAX * window).initial_stream_window_size(window);
+            builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);
             self.run_connection(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
         } else {

@@ -25,7 +25,7 @@ use crate::metrics::ResultLabel;
 pub(super) struct Login {
     trace: Trace,
     /// Why the last authentication failed.
-    denied: Option<SaslCondition>,
+    denial_condition: Option<SaslCondition>,
     is_resumed: bool,
     /// The credential generation at the time of authentication. The router checks it before it grants a session.
     generation: Option<u64>,
@@ -98,7 +98,7 @@ impl Negotiation {
         if !is_upgrade {
             self.login.generation = generation;
         }
-        self.login.denied = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
+        self.login.denial_condition = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
         let result = match &verdict {
             // No password was checked, so this counts as neither success nor failure.
             Verdict::Salt { .. } | Verdict::Denied(SaslCondition::InvalidMechanism) => return Ok(verdict),
@@ -181,7 +181,7 @@ impl Negotiation {
         // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
         let resumed = match resumed {
             Err(Overloaded) => {
-                self.shared.metrics.resumption_refused(&account, "overloaded");
+                self.shared.metrics.record_resumption_refused(&account, "overloaded");
                 return Err(Aborted::Failed(overload_error()));
             }
             Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
@@ -217,8 +217,8 @@ impl Negotiation {
     }
 
     pub(super) fn trace_outcome(&self, outcome: &Result<(), Aborted>) {
-        let Login { trace, denied, is_resumed, .. } = self.login;
-        let outcome = match (outcome, denied) {
+        let Login { trace, denial_condition, is_resumed, .. } = self.login;
+        let outcome = match (outcome, denial_condition) {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",
             (Err(_), Some(condition)) => condition.name(),

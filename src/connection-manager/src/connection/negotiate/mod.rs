@@ -36,7 +36,7 @@ use crate::tls;
 use crate::uplink::{self, BoundHandle};
 
 /// Maximum bytes per read.
-const READ_BYTES: usize = 4096;
+const READ_BUFFER_BYTES: usize = 4096;
 /// Limit on the total bytes before authentication, as a multiple of the maximum element size (T2).
 const PRE_AUTH_BYTES_FACTOR: usize = 4;
 /// Limit on the whole negotiation, including waits for the server, as a multiple of the authentication timeout.
@@ -51,13 +51,13 @@ pub(super) struct Negotiation {
     transport: Option<Transport>,
     scanner: Scanner,
     machine: Receiving,
-    /// The bytes read. The scanner has processed the first `consumed` of them.
+    /// The bytes read. The scanner has processed the first `consumed_bytes` of them.
     input: Vec<u8>,
-    consumed: usize,
+    consumed_bytes: usize,
     /// Whether the scanner has seen no byte of the current stream yet.
     at_stream_start: bool,
     /// Bytes received before authentication.
-    received: usize,
+    received_bytes: usize,
     /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main costs.
     deadline: Pin<Box<Sleep>>,
     output: Vec<u8>,
@@ -108,15 +108,15 @@ impl Negotiation {
             machine,
             invitation: None,
             input: Vec::new(),
-            consumed: 0,
+            consumed_bytes: 0,
             at_stream_start: true,
-            received: 0,
+            received_bytes: 0,
             deadline: Box::pin(sleep(shared.limits.authentication_timeout)),
             output: Vec::new(),
             authenticated: false,
             is_login_admitted: false,
             bound: None,
-            stream: uplink::next_stream(),
+            stream: uplink::next_stream_id(),
             login: Login::default(),
             shared,
         }
@@ -188,7 +188,7 @@ impl Negotiation {
         transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after_auth());
-        let leftover = self.input[self.consumed..].to_vec();
+        let leftover = self.input[self.consumed_bytes..].to_vec();
         Some(Established::new(self.shared, transport, bound, scanner, leftover, self.admitted))
     }
 
@@ -206,12 +206,12 @@ impl Negotiation {
     async fn next_item(&mut self) -> Result<Item, Aborted> {
         loop {
             if self.at_stream_start {
-                self.consumed += whitespace::count_leading(&self.input[self.consumed..]);
-                self.at_stream_start = self.consumed == self.input.len();
+                self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
+                self.at_stream_start = self.consumed_bytes == self.input.len();
             }
-            let mut rest = &self.input[self.consumed..];
+            let mut rest = &self.input[self.consumed_bytes..];
             let item = self.scanner.next(&mut rest).map_err(|error| Aborted::Failed(error.into()))?;
-            self.consumed = self.input.len() - rest.len();
+            self.consumed_bytes = self.input.len() - rest.len();
             if let Some(item) = item {
                 return Ok(item);
             }
@@ -221,8 +221,8 @@ impl Negotiation {
 
     async fn read(&mut self) -> Result<(), Aborted> {
         self.input.clear();
-        self.consumed = 0;
-        self.input.reserve(READ_BYTES);
+        self.consumed_bytes = 0;
+        self.input.reserve(READ_BUFFER_BYTES);
         let transport = self.transport.as_mut().ok_or(Aborted::Lost)?;
         let count = tokio::select! {
             biased;
@@ -234,8 +234,8 @@ impl Negotiation {
         }
         self.shared.metrics.bytes_in.inc_by(count as u64);
         if !self.authenticated {
-            self.received += count;
-            if self.received > PRE_AUTH_BYTES_FACTOR * self.shared.limits.stanza_bytes_before_auth {
+            self.received_bytes += count;
+            if self.received_bytes > PRE_AUTH_BYTES_FACTOR * self.shared.limits.stanza_bytes_before_auth {
                 self.shared.metrics.record_limit(LimitLabel::Authentication);
                 let error = StreamError::new(StreamCondition::PolicyViolation);
                 return Err(Aborted::Failed(error.with_text("Too much data was sent before authentication.")));
@@ -330,12 +330,12 @@ impl Negotiation {
     /// before `<proceed/>` is sent, because the client's handshake may follow that.
     async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, Aborted> {
         let limit = self.shared.limits.stanza_bytes_before_auth;
-        self.consumed += whitespace::count_leading(&self.input[self.consumed..]);
+        self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
         let is_clean = match &self.transport {
             Some(Transport::Tcp(stream)) => whitespace::discard_received(stream, limit)?,
             _ => true,
         };
-        if self.consumed < self.input.len() || !is_clean {
+        if self.consumed_bytes < self.input.len() || !is_clean {
             let error = StreamError::new(StreamCondition::PolicyViolation);
             return Err(self.refuse_tls(&error.with_text("nothing may follow <starttls/> before <proceed/>")));
         }

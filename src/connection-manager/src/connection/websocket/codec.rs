@@ -12,7 +12,7 @@ use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::stream_error::StreamCondition;
 
 /// Maximum payload of a control frame (RFC 6455 §5.5).
-const CONTROL_BYTES_MAX: u64 = 125;
+const CONTROL_PAYLOAD_BYTES_MAX: u64 = 125;
 /// Pings are not answered while this many bytes are queued for a client that does not read.
 const PONG_BACKLOG_MAX: usize = 64 * 1024;
 
@@ -26,9 +26,9 @@ pub(super) struct Codec {
     fragments: Option<Vec<u8>>,
     /// Decoded stream bytes that the reader has not consumed yet.
     pub(super) decoded: Vec<u8>,
-    /// Frames to send, of which `sent` bytes are written.
+    /// Frames to send, of which `sent_bytes` are written.
     pub(super) encoded: Vec<u8>,
-    pub(super) sent: usize,
+    pub(super) sent_bytes: usize,
     /// The code for our close frame, set when the input has ended. Further input is discarded.
     pub(super) close_code: Option<CloseCode>,
     /// A framing error. The reader gets it after the bytes that preceded it.
@@ -117,7 +117,7 @@ impl Codec {
                 return Err(violation(CloseCode::Unsupported, StreamCondition::BadFormat, "XMPP needs text frames"));
             }
             OpCode::Data(data) => (data == Data::Continue) == self.fragments.is_some(),
-            OpCode::Control(_) => header.is_final && length <= CONTROL_BYTES_MAX,
+            OpCode::Control(_) => header.is_final && length <= CONTROL_PAYLOAD_BYTES_MAX,
         };
         let mask = header.mask.filter(|_| is_valid && !(header.rsv1 || header.rsv2 || header.rsv3));
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);

@@ -36,14 +36,14 @@ impl WebSocket {
     }
 
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Codec { encoded, sent, .. } = &mut self.codec;
-        while *sent < encoded.len() {
-            match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent..]))? {
+        let Codec { encoded, sent_bytes, .. } = &mut self.codec;
+        while *sent_bytes < encoded.len() {
+            match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent_bytes..]))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                count => *sent += count,
+                count => *sent_bytes += count,
             }
         }
-        (*encoded, *sent) = (Vec::new(), 0);
+        (*encoded, *sent_bytes) = (Vec::new(), 0);
         Poll::Ready(Ok(()))
     }
 }

@@ -4,7 +4,7 @@
 //! With stream management the manager keeps reading the socket, because the acks that clear the backlog come after that burst.
 
 use super::{Phase, State};
-use crate::uplink::management::BACKLOG_BYTES;
+use crate::uplink::management::BACKLOG_THRESHOLD_BYTES;
 
 /// Up to this many unaccepted events do not count as a burst. They are sent despite a backlog, which other senders may have caused.
 const BURST_THRESHOLD: usize = 2;
@@ -30,7 +30,7 @@ impl State {
     }
 
     fn is_throttled(&self) -> bool {
-        let has_unwritten = self.outgoing.bytes() >= BACKLOG_BYTES;
+        let has_unwritten = self.outgoing.bytes() >= BACKLOG_THRESHOLD_BYTES;
         self.window.len() > BURST_THRESHOLD
             && match &self.management {
                 Some(management) => !management.is_enabling() && (management.has_backlog() || has_unwritten),

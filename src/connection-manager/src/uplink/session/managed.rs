@@ -127,7 +127,7 @@ impl Session {
     }
 
     /// Whether a detached session is long past its resumption timeout.
-    pub(crate) fn is_long_expired(&self, now_s: u32) -> bool {
+    pub(crate) fn is_past_expiry_grace(&self, now_s: u32) -> bool {
         let state = self.state.lock();
         let seconds = state.management.as_ref().and_then(|management| management.resumption_timeout_s()).unwrap_or(0);
         matches!(state.phase, Phase::Detached { .. })

@@ -84,11 +84,11 @@ impl Condition {
     }
 }
 
-const END: &[u8] = b"</body>";
+const BODY_END_TAG: &[u8] = b"</body>";
 
 /// Returns the payload of a body built by [`response`], given the payload's length.
 pub(super) fn payload_of(response: &Bytes, length: usize) -> Bytes {
-    let end = response.len() - END.len();
+    let end = response.len() - BODY_END_TAG.len();
     response.slice(end - length..end)
 }
 
@@ -101,7 +101,7 @@ pub(super) fn response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a st
     if str::from_utf8(payload).is_ok_and(|payload| payload.contains("<stream:")) {
         write_attribute("xmlns:stream", ns::STREAM, &mut out);
     }
-    for part in [b">", payload, END] {
+    for part in [b">", payload, BODY_END_TAG] {
         out.extend_from_slice(part);
     }
     out.into()

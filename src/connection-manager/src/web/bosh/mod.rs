@@ -33,7 +33,7 @@ use crate::random;
 use crate::uplink::relay::RelayError;
 
 /// The number of leading hex digits of a session id that identify its manager.
-const MANAGER_DIGITS: usize = 16;
+const SID_MANAGER_DIGITS: usize = 16;
 /// The capacity of the pipe to the stream, in each direction.
 const PIPE_BYTES: usize = 64 * 1024;
 /// The capacity of a session's request queue.
@@ -109,7 +109,7 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
     let ConnectionClosed(closed) = request.extensions().get().cloned().unwrap_or_default();
     let bytes =
         timeout(web.shared.limits.authentication_timeout, read_body::read(web, client, request.into_body())).await;
-    let response = match bytes.map_err(|_| read_body::incomplete())? {
+    let response = match bytes.map_err(|_| read_body::incomplete_body_error())? {
         Ok(bytes) => tokio::select! {
             // The first poll submits the request, even if its connection has already closed.
             biased;
@@ -132,7 +132,7 @@ pub(super) async fn respond(web: &Arc<Web>, client: IpAddr, request: Request) ->
 
 async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
     let Some(body) = Body::parse(&bytes) else { return Some(Condition::BadRequest.response()) };
-    let Some(sid) = body.attribute("sid") else { return create(web, client, body).await };
+    let Some(sid) = body.attribute("sid") else { return create_session(web, client, body).await };
     let mut unanswered = AbandonGuard { web, sid: Some(sid.to_owned()), rid: body.rid };
     let response = match remote_manager_of(web, sid) {
         None => submit(web, body).await,
@@ -148,7 +148,7 @@ async fn route(web: &Arc<Web>, client: IpAddr, bytes: Bytes) -> Option<Bytes> {
 
 /// The id of the manager that owns the BOSH session `sid`, or `None` if the session is local.
 fn remote_manager_of(web: &Web, sid: &str) -> Option<u64> {
-    let manager = u64::from_str_radix(sid.get(..MANAGER_DIGITS)?, 16).ok();
+    let manager = u64::from_str_radix(sid.get(..SID_MANAGER_DIGITS)?, 16).ok();
     manager.filter(|manager| ![web.shared.uplink.incarnation(), Relay::ROUTER].contains(manager))
 }
 
@@ -195,7 +195,7 @@ async fn submit(web: &Web, body: Body) -> Option<Bytes> {
     response.await.ok()
 }
 
-async fn create(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
+async fn create_session(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<Bytes> {
     let shared = &web.shared;
     let Some(to) = body.attribute("to") else { return Some(Condition::ImproperAddressing.response()) };
     let to = vesta_xmpp::jid::prepare_domain(to).ok();

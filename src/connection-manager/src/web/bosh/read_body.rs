@@ -23,7 +23,7 @@ pub(super) enum Refusal {
     Http(HttpError),
 }
 
-pub(super) fn incomplete() -> HttpError {
+pub(super) fn incomplete_body_error() -> HttpError {
     HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
 }
 
@@ -33,14 +33,14 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
         limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
     );
-    let over_quota = |scope| Refusal::Http(web.over_quota(format!("Too many incomplete requests from this {scope}.")));
+    let over_quota_error = |scope| Refusal::Http(web.over_quota_error(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > post_login_max as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));
     }
     let (mut bytes, mut address_permit, mut account_permit) = (Vec::new(), None, None);
     while let Some(frame) = body.frame().await {
-        let Ok(data) = frame.map_err(|_| Refusal::Http(incomplete()))?.into_data() else { continue };
+        let Ok(data) = frame.map_err(|_| Refusal::Http(incomplete_body_error()))?.into_data() else { continue };
         // Copied, because a few bytes could otherwise keep a whole receive buffer alive.
         bytes.extend_from_slice(&data);
         drop(data);
@@ -50,7 +50,7 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         if bytes.len() > pre_login_max && account_permit.is_none() {
             // Charge the bytes to the client's address during the login lookup, which may have to ask another manager.
             let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), bytes.len() as u64);
-            let _lookup_permit = permit.ok_or_else(|| over_quota("address"))?;
+            let _lookup_permit = permit.ok_or_else(|| over_quota_error("address"))?;
             let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
             let quota_key = match login_state(web, &sid).await {
                 LoginState::Account(account) => account,
@@ -60,13 +60,13 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
             };
             let permit =
                 admission.budgets.large_requests.try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
-            (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota("account"))?));
+            (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota_error("account"))?));
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
         if address_permit.is_none() && account_permit.is_none() && !body.is_end_stream() {
             let amount = length.map_or(pre_login_max as u64, |length| length.min(pre_login_max as u64));
             let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), amount);
-            address_permit = Some(permit.ok_or_else(|| over_quota("address"))?);
+            address_permit = Some(permit.ok_or_else(|| over_quota_error("address"))?);
         }
     }
     Ok(bytes.into())

@@ -17,11 +17,11 @@ use super::body::{self, Body, Condition};
 /// The longest time that a request is held. Below the 60 s after which proxies commonly give up.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(50);
 /// The session ends when the client has had no request pending for this long.
-const INACTIVITY: Duration = Duration::from_secs(60);
+const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest inactivity that a client may ask for (§10).
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Limits on the unacked responses kept for a client that sends acks (§9.2): their number and their total bytes.
-const UNACKED_MAX: (usize, usize) = (16, 1 << 20);
+const UNACKED_RESPONSES_AND_BYTES_MAX: (usize, usize) = (16, 1 << 20);
 /// The maximum number of simultaneous requests. At most one of them is held.
 const REQUESTS_MAX: usize = 2;
 /// Reads from the stream pause while this many bytes of output wait for a request.
@@ -73,9 +73,9 @@ pub(super) struct Session {
     /// A request that arrived before its predecessor.
     out_of_order: Option<(Body, Request)>,
     /// The last responses, for retransmission.
-    sent: VecDeque<SentResponse>,
+    sent_responses: VecDeque<SentResponse>,
     /// The id of the last response that the client has acked. `None` if the client does not send acks.
-    acked: Option<u64>,
+    last_acked_rid: Option<u64>,
     inactivity: Duration,
     /// The serialized elements to send in the next response.
     output: Vec<u8>,
@@ -83,7 +83,7 @@ pub(super) struct Session {
     condition: Option<Condition>,
     has_stream_ended: bool,
     is_finished: bool,
-    last_response: Instant,
+    last_response_at: Instant,
 }
 
 impl Session {
@@ -98,7 +98,7 @@ impl Session {
             ("wait", wait.as_secs().to_string()),
             ("hold", hold.to_string()),
             ("requests", REQUESTS_MAX.to_string()),
-            ("inactivity", INACTIVITY.as_secs().to_string()),
+            ("inactivity", INACTIVITY_TIMEOUT.as_secs().to_string()),
             ("maxpause", PAUSE_MAX.as_secs().to_string()),
             ("ack", body.rid.to_string()),
             ("polling", "2".into()),
@@ -117,14 +117,14 @@ impl Session {
             next_rid: body.rid + 1,
             held_request: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
             out_of_order: None,
-            sent: VecDeque::new(),
-            acked: body.number("ack").map(|_| 0),
-            inactivity: INACTIVITY,
+            sent_responses: VecDeque::new(),
+            last_acked_rid: body.number("ack").map(|_| 0),
+            inactivity: INACTIVITY_TIMEOUT,
             output: Vec::new(),
             condition: None,
             has_stream_ended: false,
             is_finished: false,
-            last_response: now,
+            last_response_at: now,
         }
     }
 
@@ -139,7 +139,7 @@ impl Session {
 
     /// When to call [`Session::expire`].
     pub(super) fn deadline(&self) -> Instant {
-        self.held_request.as_ref().map_or(self.last_response + self.inactivity, |(_, until)| *until)
+        self.held_request.as_ref().map_or(self.last_response_at + self.inactivity, |(_, until)| *until)
     }
 
     pub(super) fn expire(&mut self, now: Instant) {
@@ -154,20 +154,20 @@ impl Session {
 
     /// Handles a request by its id: in order, early, retransmitted or outside the window (§14.2, §14.3).
     pub(super) fn request(&mut self, body: Body, reply: Reply, now: Instant) {
-        self.inactivity = INACTIVITY;
-        if let Some(sent) = self.sent.iter_mut().find(|sent| sent.rid == body.rid) {
+        self.inactivity = INACTIVITY_TIMEOUT;
+        if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == body.rid) {
             sent.attempts = sent.attempts.saturating_add(1);
             send(reply, sent.response.clone());
-        } else if let Some(request) = self.pending(body.rid) {
+        } else if let Some(request) = self.pending_request(body.rid) {
             request.record_retransmission(reply);
             self.flush(now);
         } else if body.rid == self.next_rid + 1 {
             let request = Request { rid: body.rid, reply, attempts: 1 };
             self.out_of_order = Some((body, request));
         } else if body.rid == self.next_rid {
-            self.process(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
+            self.process_request(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
             if let Some((body, request)) = self.out_of_order.take() {
-                self.process(&body, request, now);
+                self.process_request(&body, request, now);
             }
         } else {
             send(reply, Condition::ItemNotFound.response());
@@ -175,7 +175,7 @@ impl Session {
         }
     }
 
-    fn pending(&mut self, rid: u64) -> Option<&mut Request> {
+    fn pending_request(&mut self, rid: u64) -> Option<&mut Request> {
         let held = self.held_request.as_mut().map(|(request, _)| request);
         held.into_iter()
             .chain(self.out_of_order.as_mut().map(|(_, request)| request))
@@ -184,9 +184,9 @@ impl Session {
 
     /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
     pub(super) fn abandon(&mut self, rid: u64, now: Instant) {
-        if let Some(request) = self.pending(rid) {
+        if let Some(request) = self.pending_request(rid) {
             request.attempts = request.attempts.saturating_sub(1);
-        } else if let Some(sent) = self.sent.iter_mut().find(|sent| sent.rid == rid) {
+        } else if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == rid) {
             sent.attempts = sent.attempts.saturating_sub(1);
             if sent.attempts == 0 && !sent.payload.is_empty() {
                 self.output = [&std::mem::take(&mut sent.payload)[..], &self.output].concat();
@@ -196,11 +196,11 @@ impl Session {
         }
     }
 
-    fn process(&mut self, body: &Body, request: Request, now: Instant) {
-        let last_sent = self.sent.back().map_or(0, |sent| sent.rid);
+    fn process_request(&mut self, body: &Body, request: Request, now: Instant) {
+        let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
         // §9.2: without the attribute, the client has all responses.
-        self.acked = self.acked.map(|_| body.number("ack").unwrap_or(last_sent));
-        let missing = self.acked.and_then(|acked| self.sent.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
+        self.last_acked_rid = self.last_acked_rid.map(|_| body.number("ack").unwrap_or(last_sent));
+        let missing = self.last_acked_rid.and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
         let report = missing
             .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
         self.next_rid += 1;
@@ -279,21 +279,21 @@ impl Session {
         let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
         let Request { rid, reply, attempts } = request;
         let payload = body::payload_of(&response, payload.len());
-        self.sent.push_back(SentResponse { rid, response: response.clone(), payload, attempts, sent_at: now });
+        self.sent_responses.push_back(SentResponse { rid, response: response.clone(), payload, attempts, sent_at: now });
         self.prune_responses();
-        self.last_response = now;
+        self.last_response_at = now;
         send(reply, response);
     }
 
-    /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_MAX`].
+    /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_RESPONSES_AND_BYTES_MAX`].
     fn prune_responses(&mut self) {
-        while self.sent.len() > REQUESTS_MAX {
-            let bytes: usize = self.sent.iter().map(|sent| sent.response.len()).sum();
-            let is_unacked = self.acked.is_some_and(|acked| self.sent[0].rid > acked);
-            if is_unacked && self.sent.len() <= UNACKED_MAX.0 && bytes <= UNACKED_MAX.1 {
+        while self.sent_responses.len() > REQUESTS_MAX {
+            let bytes: usize = self.sent_responses.iter().map(|sent| sent.response.len()).sum();
+            let is_unacked = self.last_acked_rid.is_some_and(|acked| self.sent_responses[0].rid > acked);
+            if is_unacked && self.sent_responses.len() <= UNACKED_RESPONSES_AND_BYTES_MAX.0 && bytes <= UNACKED_RESPONSES_AND_BYTES_MAX.1 {
                 break;
             }
-            self.sent.pop_front();
+            self.sent_responses.pop_front();
         }
     }
 
@@ -394,7 +394,7 @@ mod tests {
         let waited = session.deadline();
         session.expire(waited);
         assert!(text(&mut held).ends_with("'></body>") && !session.is_finished());
-        assert_eq!(session.deadline(), waited + INACTIVITY);
+        assert_eq!(session.deadline(), waited + INACTIVITY_TIMEOUT);
         session.expire(session.deadline());
         assert!(session.is_finished());
     }
@@ -445,7 +445,7 @@ mod tests {
         assert!(text(&mut request_with(&mut session, 2, "pause='200'")).ends_with("'></body>"));
         assert!(session.deadline() >= start + Duration::from_secs(200));
         assert!(text(&mut request(&mut session, 3, "")).contains("<message"));
-        assert_eq!(session.inactivity, INACTIVITY);
+        assert_eq!(session.inactivity, INACTIVITY_TIMEOUT);
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) 
     let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let admission = &web.shared.admission;
     let permit = admission.budgets.downloads.try_take(admission.quota_key(client), 1);
-    let permit = permit.ok_or_else(|| web.over_quota("Too many downloads are in progress from this address."))?;
+    let permit = permit.ok_or_else(|| web.over_quota_error("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
     let record = file.call(web, file.request("get")).await?.ok_or_else(HttpError::not_found)?;
     let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(HttpError::not_found)?;

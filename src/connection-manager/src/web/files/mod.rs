@@ -22,7 +22,7 @@ pub(super) use self::sweep::sweep;
 pub(super) use self::upload::upload;
 use super::{FilesConfig, HttpError, S3Config, Storage, Web};
 
-pub(super) const PREFIX: &str = "/upload/";
+pub(super) const PATH_PREFIX: &str = "/upload/";
 
 const SUBDOMAIN: &str = "upload";
 const NAMESPACE: &str = "urn:vesta:upload";
@@ -94,7 +94,7 @@ impl File {
     /// Asks a router to verify the URL `/upload/HOST/TOKEN/NAME` and, for an upload, its signature.
     async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, HttpError> {
         let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
-        let segments: Option<Vec<_>> = uri.path()[PREFIX.len()..].split('/').map(decode).collect();
+        let segments: Option<Vec<_>> = uri.path()[PATH_PREFIX.len()..].split('/').map(decode).collect();
         let Some([host, token, name]) = segments.as_deref() else { return Err(HttpError::not_found()) };
         let offer = web.shared.offer();
         let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(HttpError::not_found)?;

@@ -17,7 +17,7 @@ use crate::random;
 use crate::web::{HttpError, Request, Web};
 
 /// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
-const BUFFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
+const BUFFER_WAIT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
 
 pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, HttpError> {
     // Run the upload in its own task, so that the upload slot is released even if the client disconnects.
@@ -44,7 +44,7 @@ async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
     let Some(_upload) = web.shared.admission.budgets.uploads.try_take(Some(file.quota_key()), 1) else {
         let text =
             format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
-        return Err(web.over_quota(text));
+        return Err(web.over_quota_error(text));
     };
     let attempt = random::hex(&random::bytes::<8>());
     let step = |verb| file.request(verb).with("attempt", &attempt);
@@ -65,7 +65,7 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
     // One part is being filled while another is written.
     let buffers =
         web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), size.min(2 * files.part_bytes as u64));
-    let Ok(_buffers) = timeout(BUFFER_TIMEOUT, buffers).await else {
+    let Ok(_buffers) = timeout(BUFFER_WAIT_TIMEOUT, buffers).await else {
         return Err(HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Too many uploads are in progress."));
     };
     let mut writer =
