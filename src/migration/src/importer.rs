@@ -22,10 +22,10 @@ use crate::writer::{Batch, BatchWriter};
 use crate::xml::{self, SkipReason};
 use crate::{Report, Result};
 
-const BATCH_ROWS: usize = 10_000;
-const BATCH_BYTES: usize = 8 << 20;
+const BATCH_ROWS_MAX: usize = 10_000;
+const BATCH_BYTES_MAX: usize = 8 << 20;
 /// The number of passwords that are hashed in one batch, on all cores.
-const BATCH_PASSWORDS: usize = 256;
+const BATCH_PASSWORDS_MAX: usize = 256;
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// A virtual host's services, as they are configured.
@@ -131,7 +131,7 @@ impl Importer {
                 runtime: runtime.clone(),
                 writer,
                 report: Report::default(),
-                rejected: Default::default(),
+                rejected_accounts: Default::default(),
             };
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
@@ -243,7 +243,7 @@ impl Importer {
             _ => 0,
         };
         self.batch.push((jid.clone(), row));
-        if self.batch.len() >= BATCH_ROWS || self.batch_bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+        if self.batch.len() >= BATCH_ROWS_MAX || self.batch_bytes >= BATCH_BYTES_MAX { self.flush() } else { Ok(()) }
     }
 
     pub(crate) fn add_changes(&mut self, jid: &BareJid, changes: impl IntoIterator<Item = Change>) -> Result<()> {
@@ -252,7 +252,7 @@ impl Importer {
 
     pub(crate) fn add_password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
         self.passwords.push((account.clone(), password));
-        if self.passwords.len() >= BATCH_PASSWORDS { self.flush() } else { Ok(()) }
+        if self.passwords.len() >= BATCH_PASSWORDS_MAX { self.flush() } else { Ok(()) }
     }
 
     pub(crate) fn add_verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {

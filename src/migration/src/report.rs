@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The maximum number of subjects listed for each reason. Further ones are only counted.
-const SUBJECTS_MAX: usize = 100;
+const SUBJECTS_PER_LINE_MAX: usize = 100;
 /// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
 
@@ -67,7 +67,7 @@ impl Report {
         }
         let (count, subjects) = self.0.entry(key).or_default();
         *count += 1;
-        if subjects.len() < SUBJECTS_MAX {
+        if subjects.len() < SUBJECTS_PER_LINE_MAX {
             let subject = subject.to_string().chars().take(200).collect();
             if !subjects.contains(&subject) {
                 subjects.push(subject);
@@ -123,7 +123,7 @@ impl Display for Report {
             }
             writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, printable(&reason))?;
             subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", printable(subject)))?;
-            if subjects.len() == SUBJECTS_MAX && count > SUBJECTS_MAX as u64 {
+            if subjects.len() == SUBJECTS_PER_LINE_MAX && count > SUBJECTS_PER_LINE_MAX as u64 {
                 writeln!(out, "{:12}and more", "")?;
             }
         }

@@ -18,7 +18,7 @@ pub(crate) struct BatchWriter {
     /// The rows that the database has refused.
     pub(crate) report: Report,
     /// The accounts that could not be created. Their rows must not go to another account of that name.
-    pub(crate) rejected: HashSet<BareJid>,
+    pub(crate) rejected_accounts: HashSet<BareJid>,
 }
 
 impl BatchWriter {
@@ -31,8 +31,8 @@ impl BatchWriter {
 
     /// Writes a batch. If the database rejects it, bisects the batch to find and skip the bad rows.
     fn write(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
-        if !self.rejected.is_empty() {
-            batch.retain(|(account, _)| !self.rejected.contains(account));
+        if !self.rejected_accounts.is_empty() {
+            batch.retain(|(account, _)| !self.rejected_accounts.contains(account));
         }
         let reason = match self.runtime.block_on(self.writer.write(batch)) {
             Ok(()) => return Ok(()),
@@ -43,7 +43,7 @@ impl BatchWriter {
             [] => return Err(StoreError::Broken(reason)),
             [(account, row)] => {
                 self.report.skipped("rows that are counted as imported", account, reason);
-                self.rejected.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
+                self.rejected_accounts.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
             }
             _ => {
                 let mut second = batch.split_off(batch.len() / 2);

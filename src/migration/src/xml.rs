@@ -21,7 +21,7 @@ pub(crate) fn sanitize(text: &str) -> String {
     )
 }
 
-fn scan(bytes: &[u8]) -> Result<Envelope, SkipReason> {
+fn parse_envelope(bytes: &[u8]) -> Result<Envelope, SkipReason> {
     if bytes.len() > ELEMENT_BYTES_MAX {
         return Err("larger than 1 MiB".into());
     }
@@ -33,7 +33,7 @@ pub(crate) fn check_payload(element: &Element) -> Result<(), SkipReason> {
     let mut bytes = Vec::from(b"<message xmlns='jabber:client'><event><items><item>");
     element.write(&mut bytes, ns::CLIENT);
     bytes.extend_from_slice(b"</item></items></event></message>");
-    scan(&bytes).map(drop)
+    parse_envelope(&bytes).map(drop)
 }
 
 /// Parses and checks a payload.
@@ -44,14 +44,14 @@ pub(crate) fn parse_payload(text: &str) -> Result<Element, SkipReason> {
 
 /// Parses a stanza whose namespace may be missing or `jabber:server`.
 pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, SkipReason> {
-    scan(text.as_bytes()).or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
+    parse_envelope(text.as_bytes()).or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
 }
 
 /// Converts a stanza from any namespace to `jabber:client`, and validates it.
 pub(crate) fn to_client_stanza(element: &Element) -> Result<Envelope, SkipReason> {
     match element.namespace() {
-        ns::CLIENT => scan(&element.to_bytes("")),
-        other => scan(&with_client_namespace(element, other).to_bytes("")),
+        ns::CLIENT => parse_envelope(&element.to_bytes("")),
+        other => parse_envelope(&with_client_namespace(element, other).to_bytes("")),
     }
 }
 

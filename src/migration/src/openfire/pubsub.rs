@@ -113,7 +113,7 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     nodes
         .into_iter()
         .try_for_each(|(owner_key, nodes)| save_nodes(context, &owner_key, nodes, Vec::new(), &mut private))?;
-    private.into_iter().try_for_each(|(account, elements)| save_private(context, &account, elements).map(drop))
+    private.into_iter().try_for_each(|(account, elements)| save_private_xml(context, &account, elements).map(drop))
 }
 
 fn node_options(row: &Row<'_>) -> Options {
@@ -240,11 +240,11 @@ fn save_nodes(
         let payloads = node.items.iter().filter(|item| item.id == "current").filter_map(|item| item.payload.as_ref());
         elements.extend(payloads.filter(|payload| payload.namespace() == node.name).cloned());
     }
-    let private = save_private(context, &owner, elements)?;
+    let private = save_private_xml(context, &owner, elements)?;
     context.importer.add_pep_nodes(&owner, nodes, Some(&private))
 }
 
-fn save_private(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
+fn save_private_xml(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
     context.importer.report.imported("private XML elements", elements.len());
     let query = Element::new(ns::PRIVATE, "query").with_children(elements);
     context

@@ -8,21 +8,21 @@ use vesta_xmpp::{Element, Secret};
 use super::NS_VESTA;
 use crate::xml::SkipReason;
 
-pub(super) const SCRAM: &str = "urn:xmpp:pie:0#scram";
+pub(super) const NS_PIE_SCRAM: &str = "urn:xmpp:pie:0#scram";
 /// The maximum SCRAM iteration count. With more, each wrong PLAIN password would keep a core busy for seconds.
 pub(crate) const ITERATIONS_MAX: u32 = 1_000_000;
 
 /// Builds a `<scram-credentials/>` element. With `encodes_twice`, values are base64-encoded twice, as ejabberd 23.01 expects.
-pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Element {
+pub(super) fn to_element(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Element {
     let encode = |bytes: &[u8]| {
         if encodes_twice { encode_base64(encode_base64(bytes).as_bytes()) } else { encode_base64(bytes) }
     };
-    let field = |name, text: String| Element::new(SCRAM, name).with_text(text);
+    let field = |name, text: String| Element::new(NS_PIE_SCRAM, name).with_text(text);
     let alternative = |keys: &Keys| {
         let element = Element::new(NS_VESTA, "alternative").with("stored-key", encode_base64(keys.stored_key.expose()));
         element.with("server-key", encode_base64(keys.server_key.expose()))
     };
-    Element::new(SCRAM, "scram-credentials")
+    Element::new(NS_PIE_SCRAM, "scram-credentials")
         .with("mechanism", Mechanism::Scram { hash, plus: false }.name())
         .with_child(field("iter-count", verifier.iterations.to_string()))
         .with_child(field("salt", encode(&verifier.salt)))
@@ -31,13 +31,13 @@ pub(super) fn write(hash: Hash, verifier: &Verifier, encodes_twice: bool) -> Ele
         .with_children(verifier.alternatives.iter().map(alternative))
 }
 
-pub(super) fn read(element: &Element) -> Result<(Hash, Verifier), SkipReason> {
+pub(super) fn from_element(element: &Element) -> Result<(Hash, Verifier), SkipReason> {
     let mechanism = element.attribute("mechanism").unwrap_or_default();
     let Some(Mechanism::Scram { hash, .. }) = Mechanism::from_name(mechanism) else {
         return Err(format!("the mechanism {mechanism:?} is not supported"));
     };
     let [iterations, salt, stored, server] = ["iter-count", "salt", "stored-key", "server-key"]
-        .map(|name| element.child(SCRAM, name).map(Element::text).unwrap_or_default());
+        .map(|name| element.child(NS_PIE_SCRAM, name).map(Element::text).unwrap_or_default());
     let mut verifier = parse_verifier(hash, &iterations, [&salt, &stored, &server])?;
     for keys in element.children().filter(|child| child.is(NS_VESTA, "alternative")) {
         let [stored, server] = ["stored-key", "server-key"].map(|name| keys.attribute(name).unwrap_or_default());

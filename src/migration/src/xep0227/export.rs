@@ -16,7 +16,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
-use super::{ARCHIVE, NS_PIE, NS_VESTA, PRIVACY, credentials, nodes};
+use super::{NS_PIE, NS_PIE_MAM, NS_PRIVACY, NS_VESTA, credentials, nodes};
 use crate::{Error, Host, Result, xml};
 
 const PAGE_SIZE: u32 = 500;
@@ -124,7 +124,7 @@ impl Exporter<'_> {
         })
     }
 
-    fn properties(&self, owner: &BareJid) -> Result<Option<Element>> {
+    fn properties_element(&self, owner: &BareJid) -> Result<Option<Element>> {
         Ok(self
             .runtime
             .block_on(self.store.properties(owner))?
@@ -149,7 +149,7 @@ impl Exporter<'_> {
                 for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
                     write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
                 }
-                self.properties(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
+                self.properties_element(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
                 for StoredItem { collection, key, position, value } in
                     self.runtime.block_on(self.store.all_items(account))?
                 {
@@ -187,7 +187,7 @@ impl Exporter<'_> {
             }
         }
         let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
-        elements.extend((!pep_nodes.is_empty()).then(|| nodes::write(pep_nodes)).into_iter().flatten());
+        elements.extend((!pep_nodes.is_empty()).then(|| nodes::to_elements(pep_nodes)).into_iter().flatten());
         write_enclosed(out, Element::new(NS_PIE, "user").with_optional("name", account.local()), NS_PIE, |out| {
             elements.iter().try_for_each(|element| write_line(out, element, NS_PIE))?;
             [View::Waiting, View::Archived]
@@ -208,8 +208,8 @@ impl Exporter<'_> {
             .with_optional("locked", is_locked.then_some("true"))
             .with_optional("role", role.as_ref().map(|it| &it.role))
             .with_optional("role-domain", role.as_ref().map(|it| &it.domain).filter(|domain| !domain.is_empty()))
-            .with_children(self.properties(account)?);
-        let credentials = if self.dialect == Dialect::Personal { Vec::new() } else { self.credentials(account)? };
+            .with_children(self.properties_element(account)?);
+        let credentials = if self.dialect == Dialect::Personal { Vec::new() } else { self.credential_elements(account)? };
         Ok(if is_locked {
             vec![state.with_children(credentials)]
         } else {
@@ -218,11 +218,11 @@ impl Exporter<'_> {
     }
 
     /// Builds the account's `<scram-credentials/>` elements. SHA-1 comes first, because ejabberd reads only the first element.
-    fn credentials(&self, account: &BareJid) -> Result<Vec<Element>> {
+    fn credential_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
         let mut elements = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
             let verifier = self.runtime.block_on(self.store.verifier(account, hash))?;
-            elements.extend(verifier.map(|it| credentials::write(hash, &it, self.dialect == Dialect::Ejabberd23)));
+            elements.extend(verifier.map(|it| credentials::to_element(hash, &it, self.dialect == Dialect::Ejabberd23)));
         }
         Ok(elements)
     }
@@ -237,7 +237,7 @@ impl Exporter<'_> {
         let list = if view == View::Waiting {
             Element::new(NS_PIE, "offline-messages")
         } else {
-            Element::new(ARCHIVE, "archive")
+            Element::new(NS_PIE_MAM, "archive")
         };
         write_enclosed(out, list, parent_namespace, |out| {
             while let Some(last) = page.last() {
@@ -304,14 +304,14 @@ fn roster_item(item: &RosterItem) -> Element {
 /// The block list as the default privacy list (XEP-0191 §5).
 fn privacy_list(jids: &str) -> Element {
     let item = |(order, jid): (usize, &str)| {
-        Element::new(PRIVACY, "item")
+        Element::new(NS_PRIVACY, "item")
             .with("type", "jid")
             .with("value", jid)
             .with("action", "deny")
             .with("order", order.to_string())
     };
-    let named = |element| Element::new(PRIVACY, element).with("name", "blocked");
-    Element::new(PRIVACY, "query")
+    let named = |element| Element::new(NS_PRIVACY, element).with("name", "blocked");
+    Element::new(NS_PRIVACY, "query")
         .with_child(named("default"))
         .with_child(named("list").with_children(jids.lines().enumerate().map(item)))
 }

@@ -9,12 +9,12 @@ use vesta_storage::import::Row;
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::reader::Reader;
-use super::user::{self, stored_value};
-use super::{ARCHIVE, NS_PIE, NS_VESTA};
+use super::user::{self, parse_stored_value};
+use super::{NS_PIE, NS_PIE_MAM, NS_VESTA};
 use crate::importer::MessageList;
 use crate::{Importer, Result, input_error, xml};
 
-const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
+const NS_XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// The namespace of XEP-0227 before version 1.0.
 const LEGACY_NS_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 /// The longest chain of files that include each other.
@@ -91,7 +91,7 @@ impl Import<'_> {
     ) -> Result<()> {
         let text = |name| element.attribute(name).unwrap_or_default();
         match (element.namespace(), element.name(), host) {
-            (XINCLUDE, "include", _) => {
+            (NS_XINCLUDE, "include", _) => {
                 let target = Path::new(text("href"));
                 let is_inside =
                     target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
@@ -144,7 +144,7 @@ impl Import<'_> {
             importer.ensure_room_service(host.as_str(), &subdomain);
         }
         while let Some(child) = reader.next_child()? {
-            if child.is(ARCHIVE, "archive") {
+            if child.is(NS_PIE_MAM, "archive") {
                 user::import_messages(importer, reader, &jid, MessageList::RoomHistory)?;
                 continue;
             }
@@ -158,7 +158,7 @@ impl Import<'_> {
 }
 
 fn entity_row(element: &Element) -> std::result::Result<Row, xml::SkipReason> {
-    let (text, value) = (|name| element.attribute(name).unwrap_or_default().to_owned(), stored_value(element)?.into());
+    let (text, value) = (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
     Ok(match element.name() {
         "value" => Row::Change(Change::DataPut { key: text("key"), value }),
         "properties" => Row::Properties(element.text()),

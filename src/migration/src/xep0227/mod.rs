@@ -24,7 +24,7 @@ pub use import::import;
 pub(crate) use reader::read_document;
 
 const NS_PIE: &str = "urn:xmpp:pie:0";
-const ARCHIVE: &str = "urn:xmpp:pie:0#mam";
-const PRIVACY: &str = "jabber:iq:privacy";
+const NS_PIE_MAM: &str = "urn:xmpp:pie:0#mam";
+const NS_PRIVACY: &str = "jabber:iq:privacy";
 /// The namespace of Vesta's additions.
 pub const NS_VESTA: &str = "urn:vesta:pie:0";

@@ -20,7 +20,7 @@ fn time_of(element: &Element) -> Option<Timestamp> {
     element.attribute_namespaced(NS_VESTA, "time")?.parse().ok().map(Timestamp)
 }
 
-pub(super) fn write(nodes: Vec<WholeNode>) -> [Element; 2] {
+pub(super) fn to_elements(nodes: Vec<WholeNode>) -> [Element; 2] {
     let (mut owner, mut items) = (Element::new(ns::PUBSUB_OWNER, "pubsub"), Element::new(ns::PUBSUB, "pubsub"));
     for node in nodes {
         let part = |name| Element::new(ns::PUBSUB_OWNER, name).with("node", &node.name);

@@ -12,9 +12,9 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, decode_base64};
 use vesta_xmpp::{BareJid, Element, Jid, PresenceType, Secret, StanzaType, ns};
 
-use super::credentials::{self, SCRAM};
+use super::credentials::{self, NS_PIE_SCRAM};
 use super::reader::Reader;
-use super::{ARCHIVE, NS_VESTA, PRIVACY, nodes, vcard4};
+use super::{NS_PIE_MAM, NS_PRIVACY, NS_VESTA, nodes, vcard4};
 use crate::importer::{MessageList, message_entry};
 use crate::xml::{self, SkipReason};
 use crate::{Importer, Result};
@@ -50,7 +50,7 @@ pub(super) fn import(
     while let Some(child) = reader.next_child()? {
         match (child.namespace(), child.name()) {
             (_, "offline-messages") => import_messages(importer, reader, account, MessageList::Offline)?,
-            (ARCHIVE, "archive") => import_messages(importer, reader, account, MessageList::Archive)?,
+            (NS_PIE_MAM, "archive") => import_messages(importer, reader, account, MessageList::Archive)?,
             (namespace, name) => {
                 if let Err(reason) =
                     reader.read_element()?.and_then(|element| user.add(importer, account, element, reader.modified))
@@ -72,7 +72,7 @@ impl PendingUser {
         now: Timestamp,
     ) -> std::result::Result<(), SkipReason> {
         match (element.namespace(), element.name()) {
-            (SCRAM, "scram-credentials") => self.verifiers.extend([credentials::read(&element)?]),
+            (NS_PIE_SCRAM, "scram-credentials") => self.verifiers.extend([credentials::from_element(&element)?]),
             (ns::ROSTER, "query") => {
                 for item in element.children() {
                     if let Err(reason) = self.add_contact(item) {
@@ -97,14 +97,14 @@ impl PendingUser {
                 self.vcard = Some(element);
             }
             (ns::PRIVATE, "query") => self.private = xml::check_payload(&element).map(|()| Some(element))?,
-            (PRIVACY, "query") => self.privacy = Some(element),
+            (NS_PRIVACY, "query") => self.privacy = Some(element),
             (ns::PUBSUB | ns::PUBSUB_OWNER, "pubsub") => {
                 nodes::read(&element, account, now, &mut self.nodes, &mut importer.report)
             }
             (NS_VESTA, "account") => self.add_account_element(&element)?,
             (NS_VESTA, "value") => {
                 let key = element.attribute("key").ok_or("the value has no key")?.into();
-                self.rows.push(Row::Change(Change::DataPut { key, value: stored_value(&element)?.into() }));
+                self.rows.push(Row::Change(Change::DataPut { key, value: parse_stored_value(&element)?.into() }));
             }
             _ => return Err("unknown element".into()),
         }
@@ -159,8 +159,8 @@ impl PendingUser {
             role.map(|role| Row::Role(role.into(), element.attribute("role-domain").unwrap_or_default().into())),
         );
         self.rows.extend(element.child(NS_VESTA, "properties").map(|it| Row::Properties(it.text())));
-        for child in element.children().filter(|child| child.namespace() == SCRAM) {
-            self.verifiers.extend([credentials::read(child)?]);
+        for child in element.children().filter(|child| child.namespace() == NS_PIE_SCRAM) {
+            self.verifiers.extend([credentials::from_element(child)?]);
         }
         Ok(())
     }
@@ -177,7 +177,7 @@ impl PendingUser {
         importer.add_changes(account, self.vcard.or(from_vcard4).map(|card| stored::element(stored::VCARD, &card)))?;
         self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
         if let Some(query) = &self.privacy {
-            let default = query.child(PRIVACY, "default").and_then(|it| it.attribute("name"));
+            let default = query.child(NS_PRIVACY, "default").and_then(|it| it.attribute("name"));
             for list in query.children().filter(|child| child.name() == "list") {
                 importer.add_privacy_list(account, list, default.is_some() && list.attribute("name") == default)?;
             }
@@ -219,7 +219,7 @@ fn parse_ejabberd_keys(password: &str) -> Option<Verifier> {
 }
 
 /// The bytes of a `<value/>` or `<item/>`.
-pub(super) fn stored_value(element: &Element) -> std::result::Result<Vec<u8>, SkipReason> {
+pub(super) fn parse_stored_value(element: &Element) -> std::result::Result<Vec<u8>, SkipReason> {
     match element.attribute("encoding") {
         Some(_) => decode_base64(element.text().trim()).map_err(|_| "invalid base64".into()),
         None => Ok(element.text().into()),

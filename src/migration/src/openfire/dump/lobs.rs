@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use super::Dump;
 use crate::{Result, input_error};
 
-const BYTES_MAX: u64 = 32 << 20;
+const LOB_BYTES_MAX: u64 = 32 << 20;
 
 #[derive(Default)]
 struct Lob {
@@ -36,7 +36,7 @@ impl Lobs {
                     "lob_ids" => lob.bytes = number("lob_length").saturating_mul(2),
                     _ => lob.parts.push(
                         ["block_offset", "block_addr", "block_count"]
-                            .map(|it| number(it).saturating_mul(dump.lob_scale << 10)),
+                            .map(|it| number(it).saturating_mul(dump.lob_block_kib << 10)),
                     ),
                 }
                 Ok(())
@@ -49,7 +49,7 @@ impl Lobs {
         let lob = self
             .lobs
             .get(id)
-            .filter(|lob| lob.bytes <= BYTES_MAX)
+            .filter(|lob| lob.bytes <= LOB_BYTES_MAX)
             .ok_or_else(|| format!("large object {id} is missing or larger than 32 MiB"))?;
         let mut bytes = vec![0; lob.bytes as usize];
         for &[offset, address, length] in lob.parts.iter().filter(|[offset, ..]| *offset < lob.bytes) {

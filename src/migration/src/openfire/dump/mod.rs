@@ -70,7 +70,7 @@ pub(super) struct Dump {
     is_hsqldb: bool,
     tables: HashMap<String, Table>,
     /// The size of a block of large objects, in KiB.
-    lob_scale: u64,
+    lob_block_kib: u64,
 }
 
 /// Reads statements, or the lines of a `COPY`.
@@ -142,7 +142,7 @@ impl Dump {
         }
         let security =
             path.parent().map(|directory| directory.join("../conf/security.xml")).filter(|path| path.is_file());
-        let mut dump = Self { path, is_hsqldb, tables: HashMap::new(), lob_scale: 32 };
+        let mut dump = Self { path, is_hsqldb, tables: HashMap::new(), lob_block_kib: 32 };
         dump.build_index()?;
         Ok((dump, security))
     }
@@ -179,7 +179,7 @@ impl Dump {
                     ),
                 ));
             } else if let Some(scale) = text.strip_prefix("SET FILES LOB SCALE ") {
-                self.lob_scale = scale.trim().parse().unwrap_or(self.lob_scale);
+                self.lob_block_kib = scale.trim().parse().unwrap_or(self.lob_block_kib);
             }
         }
         for mut names in DEFAULT_COLUMNS.lines().map(str::split_whitespace) {
