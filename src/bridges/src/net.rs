@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const IO_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -56,7 +56,7 @@ impl Endpoint {
 }
 
 async fn within_timeout<T>(verb: &str, work: impl Future<Output = std::io::Result<T>>) -> Result<T, String> {
-    let outcome = tokio::time::timeout(TIMEOUT, work).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+    let outcome = tokio::time::timeout(IO_TIMEOUT, work).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
     outcome.map_err(|error| format!("cannot {verb}: {error}"))
 }
 

@@ -11,7 +11,7 @@ use crate::xmpp::{self, ComponentConfig, Events, RoomConfig, Xmpp};
 use crate::{Bridge, Status};
 
 /// The backoff between connection attempts, to the XMPP server and to the other network.
-pub(crate) const BACKOFF: Backoff =
+pub(crate) const RECONNECT_BACKOFF: Backoff =
     Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(30), attempts_max: None };
 /// A connection that has lasted this long resets the backoff.
 const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(60);
@@ -27,8 +27,8 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     /// Validates the configuration. Returns the instance, and the rooms that the bridge must join.
     fn new(config: &Self::Config) -> Result<(Self, Vec<RoomConfig>), String>;
 
-    /// Connects, calls [`Status::connected`], and relays in both directions until the connection fails.
-    fn session(
+    /// Connects, calls [`Status::mark_connected`], and relays in both directions until the connection fails.
+    fn run_session(
         &mut self,
         xmpp: &Arc<Xmpp>,
         events: &mut Events,
@@ -57,12 +57,12 @@ async fn reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<Xmpp>, mut events: E
     let mut attempt = 0;
     loop {
         let started = Instant::now();
-        let Err(reason) = protocol.session(xmpp, &mut events).await;
+        let Err(reason) = protocol.run_session(xmpp, &mut events).await;
         xmpp.status.disconnected(reason);
         if started.elapsed() > BACKOFF_RESET_AFTER {
             attempt = 0;
         }
-        tokio::time::sleep(BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(BACKOFF.longest)).await;
+        tokio::time::sleep(RECONNECT_BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest)).await;
         attempt += 1;
     }
 }

@@ -68,7 +68,7 @@ impl Status {
         }
     }
 
-    pub(crate) fn connected(&self) {
+    pub(crate) fn mark_connected(&self) {
         tracing::info!(bridge = self.domain, remote = self.remote, "the bridge is connected");
         self.remote_connected.set(1);
         self.set_problem(&self.remote, None);

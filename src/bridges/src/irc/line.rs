@@ -3,7 +3,7 @@
 use vesta_common::text::truncated;
 
 /// The maximum number of IRC lines that one XMPP message is split into.
-const LINES_MAX: usize = 16;
+const LINES_PER_MESSAGE_MAX: usize = 16;
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Line {
@@ -64,7 +64,7 @@ pub(super) fn split(text: &str, bytes_max: usize) -> Vec<String> {
     for line in text.split(['\r', '\n']).map(one_line) {
         let mut rest = line.trim_end();
         while !rest.is_empty() {
-            if pieces.len() == LINES_MAX {
+            if pieces.len() == LINES_PER_MESSAGE_MAX {
                 pieces.push("[…]".into());
                 return pieces;
             }
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn split_respects_the_byte_limit_and_strips_control_characters() {
         let pieces = split(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
-        assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_MAX + 1));
+        assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_PER_MESSAGE_MAX + 1));
         assert!(pieces.iter().all(|it| it.len() <= 101 && !it.contains(char::is_control)));
     }
 

@@ -12,30 +12,30 @@ const NICK_ATTEMPTS_MAX: u32 = 9;
 
 pub(super) struct Login {
     nick: String,
-    attempts: u32,
+    nick_attempts: u32,
     /// The SASL response, until the server has accepted it.
-    sasl: Option<String>,
+    sasl_response: Option<String>,
 }
 
 impl Login {
     pub(super) fn begin(config: &Config, password: Option<&str>, output: &mut Vec<u8>) -> Self {
-        let sasl = config
+        let sasl_response = config
             .account
             .as_ref()
             .zip(password)
             .map(|(account, password)| BASE64_STANDARD.encode(format!("\0{account}\0{password}")));
-        match (&sasl, password) {
+        match (&sasl_response, password) {
             (Some(_), _) => write_line(output, "CAP REQ :sasl"),
             (None, Some(password)) => write_line(output, &format!("PASS :{password}")),
             (None, None) => {}
         }
         write_line(output, &format!("NICK {}\r\nUSER vesta 0 * :XMPP bridge", config.nick));
-        Self { nick: config.nick.clone(), attempts: 0, sasl }
+        Self { nick: config.nick.clone(), nick_attempts: 0, sasl_response }
     }
 
     /// Handles one line from the server during registration. Returns the nickname once registration is complete.
     pub(super) fn on_line(&mut self, line: &Line, output: &mut Vec<u8>) -> Result<Option<String>, String> {
-        match (line.command.as_str(), &self.sasl) {
+        match (line.command.as_str(), &self.sasl_response) {
             ("CAP", Some(_)) if line.parameter(1) == "ACK" => write_line(output, "AUTHENTICATE PLAIN"),
             ("CAP" | "001", Some(_)) => return Err("the server offers no SASL".into()),
             ("AUTHENTICATE", Some(response)) => {
@@ -47,12 +47,12 @@ impl Login {
                 });
             }
             ("903", _) => {
-                self.sasl = None;
+                self.sasl_response = None;
                 write_line(output, "CAP END");
             }
-            ("433" | "437", _) if self.attempts < NICK_ATTEMPTS_MAX => {
-                self.attempts += 1;
-                write_line(output, &format!("NICK {}{}", self.nick, self.attempts));
+            ("433" | "437", _) if self.nick_attempts < NICK_ATTEMPTS_MAX => {
+                self.nick_attempts += 1;
+                write_line(output, &format!("NICK {}{}", self.nick, self.nick_attempts));
             }
             ("432" | "433" | "437" | "464" | "465" | "902" | "904" | "905" | "906", _) => {
                 return Err(format!("the login is refused: {}", line.last_parameter()));

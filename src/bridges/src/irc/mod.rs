@@ -139,7 +139,7 @@ impl Protocol for Irc {
         ))
     }
 
-    async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let outcome = self.run_connection(xmpp, events).await;
         self.relay.disconnected(xmpp);
         outcome
@@ -206,7 +206,7 @@ impl Irc {
                 if let Some(nick) = state.on_line(line, output)? {
                     (*login, self.relay.nick) = (None, nick);
                     self.relay.join_channels();
-                    xmpp.status.connected();
+                    xmpp.status.mark_connected();
                 }
             }
         }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use url::Url;
 use vesta_common::http::{self, Allowed};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 #[derive(Debug)]
@@ -48,7 +48,7 @@ impl Api {
             Url::parse(url).ok().filter(|it| ["http", "https"].contains(&it.scheme()) && it.password().is_none());
         let base = base.ok_or("the URL must begin with https:// or http://")?;
         let allowed = Allowed { host: base.host_str().map(str::to_owned), ..Allowed::default() };
-        Ok(Self { client: http::Client::new(allowed, ca, TIMEOUT)?, base, token })
+        Ok(Self { client: http::Client::new(allowed, ca, REQUEST_TIMEOUT)?, base, token })
     }
 
     /// A request to `/_matrix/PATH`, as `user` or as the bridge itself. Each segment is escaped.

@@ -24,14 +24,14 @@ type SharedState = State<(Arc<Service>, Arc<Xmpp>)>;
 
 pub(super) fn routes(service: Arc<Service>, xmpp: Arc<Xmpp>) -> Router {
     Router::new()
-        .route("/_matrix/app/v1/transactions/{id}", put(transaction))
-        .route("/_matrix/app/v1/ping", post(transaction))
-        .route("/media/{signature}/{server}/{id}/{name}", get(media))
-        .fallback(async || error(StatusCode::NOT_FOUND, "M_NOT_FOUND"))
+        .route("/_matrix/app/v1/transactions/{id}", put(handle_transaction))
+        .route("/_matrix/app/v1/ping", post(handle_transaction))
+        .route("/media/{signature}/{server}/{id}/{name}", get(serve_media))
+        .fallback(async || error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND"))
         .with_state((service, xmpp))
 }
 
-fn error(status: StatusCode, code: &str) -> Response {
+fn error_response(status: StatusCode, code: &str) -> Response {
     (status, Json(json!({ "errcode": code }))).into_response()
 }
 
@@ -60,13 +60,13 @@ impl Service {
 
 /// Handles a transaction from the homeserver. Responds only after the XMPP server has confirmed its events, so the homeserver retries until
 /// then.
-async fn transaction(State((service, xmpp)): SharedState, request: Request) -> Response {
+async fn handle_transaction(State((service, xmpp)): SharedState, request: Request) -> Response {
     let token = request.headers().get(header::AUTHORIZATION).and_then(|it| it.as_bytes().strip_prefix(b"Bearer "));
     if !token.is_some_and(|token| service.is_valid_signature("hs_token", token)) {
-        return error(StatusCode::FORBIDDEN, "M_FORBIDDEN");
+        return error_response(StatusCode::FORBIDDEN, "M_FORBIDDEN");
     }
     let Ok(body) = to_bytes(request.into_body(), TRANSACTION_BYTES_MAX).await else {
-        return error(StatusCode::PAYLOAD_TOO_LARGE, "M_TOO_LARGE");
+        return error_response(StatusCode::PAYLOAD_TOO_LARGE, "M_TOO_LARGE");
     };
     // Parse each event separately, so that one malformed event does not block the others permanently.
     #[derive(serde::Deserialize)]
@@ -75,11 +75,11 @@ async fn transaction(State((service, xmpp)): SharedState, request: Request) -> R
         events: Vec<ruma_common::serde::Raw<Value>>,
     }
     let Ok(Transaction { events }) = serde_json::from_slice(&body) else {
-        return error(StatusCode::BAD_REQUEST, "M_NOT_JSON");
+        return error_response(StatusCode::BAD_REQUEST, "M_NOT_JSON");
     };
     for event in events {
         match serde_json::from_str(event.json().get()) {
-            Ok(event) => service.to_xmpp(&xmpp, event).await,
+            Ok(event) => service.relay_to_xmpp(&xmpp, event).await,
             Err(_) => xmpp.status.drop_message("a Matrix event cannot be read"),
         }
     }
@@ -87,12 +87,12 @@ async fn transaction(State((service, xmpp)): SharedState, request: Request) -> R
     Json(json!({})).into_response()
 }
 
-async fn media(
+async fn serve_media(
     State((service, _)): SharedState,
     Path((signature, server, id, _)): Path<(String, String, String, String)>,
 ) -> Response {
     if !service.is_valid_signature(&format!("media {server}/{id}"), signature.as_bytes()) {
-        return error(StatusCode::NOT_FOUND, "M_NOT_FOUND");
+        return error_response(StatusCode::NOT_FOUND, "M_NOT_FOUND");
     }
     let download = async {
         service
@@ -104,7 +104,7 @@ async fn media(
             .ok()
     };
     let Some(response) = download.await.filter(|it| it.status().is_success()) else {
-        return error(StatusCode::BAD_GATEWAY, "M_UNKNOWN");
+        return error_response(StatusCode::BAD_GATEWAY, "M_UNKNOWN");
     };
     let kind = response
         .headers()

@@ -39,7 +39,7 @@ use crate::xmpp::{Action, ComponentConfig, Event, Events, RemoteUser, RoomConfig
 /// The localpart prefix of the Matrix users that the bridge creates.
 const USER_PREFIX: &str = "_xmpp_";
 /// How often the homeserver is checked, and rooms that could not be joined are tried again.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const HOMESERVER_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 const ENCRYPTED_NOTICE: &str =
     "The Matrix room is end-to-end encrypted, so it cannot be bridged. Link a room without encryption.";
@@ -152,7 +152,7 @@ struct State {
     /// The joined rooms, keyed by the Matrix alias or id from the configuration.
     links: HashMap<String, LinkedRoom>,
     /// The Matrix users that have joined, by room id and user id.
-    joined: BoundedMap<(String, String), bool>,
+    user_is_joined: BoundedMap<(String, String), bool>,
     display_names: BoundedMap<(String, String), String>,
     /// The events that have been queued for XMPP, with their authors.
     authors: BoundedMap<String, RemoteUser>,
@@ -220,7 +220,7 @@ impl Protocol for Matrix {
         Ok((Self { service, listener: JoinSet::new(), pending_event: None }, rooms))
     }
 
-    async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let service = &self.service;
         service.join_rooms(xmpp).await?;
         // Start listening only after joining the rooms, because events for unknown rooms are dropped.
@@ -231,12 +231,12 @@ impl Protocol for Matrix {
                 .map_err(|error| format!("cannot listen on {address}: {error}"))?;
             self.listener.spawn(axum::serve(socket, listener::routes(service.clone(), xmpp.clone())).into_future());
         }
-        xmpp.status.connected();
-        let mut checks = tokio::time::interval(CHECK_INTERVAL);
+        xmpp.status.mark_connected();
+        let mut checks = tokio::time::interval(HOMESERVER_CHECK_INTERVAL);
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             if let Some(event) = &self.pending_event {
-                match service.to_matrix(xmpp, event).await {
+                match service.relay_to_matrix(xmpp, event).await {
                     Err(ApiError::Temporary(reason)) => return Err(reason),
                     Err(refusal) => xmpp
                         .status

@@ -28,7 +28,7 @@ fn digest(parts: &[&str]) -> String {
 }
 
 impl Service {
-    pub(super) async fn to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), ApiError> {
+    pub(super) async fn relay_to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), ApiError> {
         let (room, nick, post) = match event {
             Event::Room { room, nick, event: RoomEvent::Post(post) } => (room, nick, post),
             Event::Chat { stanza, .. } => {
@@ -88,7 +88,7 @@ impl Service {
         let name =
             format!("{}_{}", escape(&truncated(nick, 20).to_lowercase()), &digest(&[link.room.as_str(), nick])[..12]);
         let (user, api) = (self.user_id(&name), &self.api);
-        if self.state.lock().joined.get(&(link.id.clone(), user.clone())) != Some(&true) {
+        if self.state.lock().user_is_joined.get(&(link.id.clone(), user.clone())) != Some(&true) {
             let registration = json!({ "type": "m.login.application_service", "username": format!("{USER_PREFIX}{name}"), "inhibit_login": true });
             ignore_errcode("M_USER_IN_USE", api.call(Method::POST, &["register"], None, &registration).await)?;
             api.call(
@@ -104,7 +104,7 @@ impl Service {
                 api.call(Method::POST, &["rooms", &link.id, "invite"], None, &json!({ "user_id": user })).await,
             )?;
             api.call(Method::POST, &["join", &link.id], Some(&user), &json!({})).await?;
-            self.state.lock().joined.insert((link.id.clone(), user.clone()), true);
+            self.state.lock().user_is_joined.insert((link.id.clone(), user.clone()), true);
         }
         Ok(user)
     }

@@ -11,7 +11,7 @@ use vesta_common::text::{for_xml, truncated};
 use vesta_xmpp::{Element, Envelope, MessageType, ns};
 
 use super::{LinkedRoom, Service};
-use crate::xmpp::{Action, OOB, REPLY, RemoteUser, Xmpp, message};
+use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, Xmpp, message};
 
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
@@ -37,7 +37,7 @@ fn store_hint() -> Element {
 }
 
 impl Service {
-    pub(super) async fn to_xmpp(&self, xmpp: &Xmpp, event: Event) {
+    pub(super) async fn relay_to_xmpp(&self, xmpp: &Xmpp, event: Event) {
         let Some(link) = self.find_link(|it| it.id == event.room_id) else { return };
         let id = for_xml(event.event_id.as_str());
         if event.kind == "m.room.member" {
@@ -90,7 +90,7 @@ impl Service {
         {
             self.state.lock().links.retain(|_, it| it.id != link.id);
         } else if self.is_own_user(user) {
-            self.state.lock().joined.insert(key, is_joined);
+            self.state.lock().user_is_joined.insert(key, is_joined);
         } else {
             let name = truncated(event.content["displayname"].as_str().unwrap_or_default(), 100);
             let is_renamed = self.state.lock().display_names.get(&key).is_some_and(|it| it != name);
@@ -140,7 +140,7 @@ impl Service {
             _ => {}
         }
         if let Some(event) = reply_to {
-            relation = self.stanza_id(xmpp, event.as_str()).await.map(|id| Element::new(REPLY, "reply").with("id", id));
+            relation = self.stanza_id(xmpp, event.as_str()).await.map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
         }
         let file = match &msgtype {
             Content::Image(it) => Some((&it.source, it.filename(), it.caption())),
@@ -153,7 +153,7 @@ impl Service {
             (Some((MediaSource::Plain(uri), name, caption)), _) => {
                 let (server, id) = uri.parts().ok()?;
                 let url = self.media_url(server.as_str(), id, name)?;
-                let attachment = Element::new(OOB, "x").with_child(Element::new(OOB, "url").with_text(&url));
+                let attachment = Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
                 (caption.map_or(url.clone(), |caption| format!("{caption}\n{url}")), Some(attachment))
             }
             (Some(_), _) => return None,

@@ -31,9 +31,9 @@ use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
 /// The maximum number of published messages that may await the broker's acknowledgement.
 const UNACKED_MAX: u16 = 20;
 /// The maximum number of entries in `expected_echoes`.
-const ECHOES_MAX: usize = 10_000;
+const EXPECTED_ECHOES_MAX: usize = 10_000;
 /// The packet id of SUBSCRIBE. Published messages use lower ids.
-const SUBSCRIBE_ID: u16 = u16::MAX;
+const SUBSCRIBE_PACKET_ID: u16 = u16::MAX;
 const PING_INTERVAL: Duration = Duration::from_secs(KEEP_ALIVE_SECONDS as u64 / 3);
 
 /// The protocol's version.
@@ -88,12 +88,12 @@ pub(crate) struct Mqtt {
     nodes_to_subscribe: Vec<usize>,
     /// The bridge's own QoS 1 messages that the broker has not acknowledged.
     unacked: VecDeque<Message>,
-    last_id: u16,
+    last_packet_id: u16,
     /// The number of the bridge's own messages that an MQTT 3.1.1 broker has yet to echo back, keyed by topic and payload hash.
     expected_echoes: HashMap<(String, Vec<u8>), u32>,
-    /// The last payload of each status topic. `retained` has the hash of the bridge's last retained payload for each topic.
-    statuses: BoundedMap<String, Vec<u8>>,
-    retained: BoundedMap<String, Vec<u8>>,
+    /// The last payload of each status topic. `retained_fingerprints` has the hash of the bridge's last retained payload for each topic.
+    presence_payloads: BoundedMap<String, Vec<u8>>,
+    retained_fingerprints: BoundedMap<String, Vec<u8>>,
 }
 
 /// The state of one connection.
@@ -103,7 +103,7 @@ struct Session {
     /// The maximum number of unacknowledged messages on this connection. Zero until the broker has accepted the connection.
     window: usize,
     /// The received packet ids, each with the number of the XMPP action that must finish before the packet is acknowledged.
-    to_acknowledge: VecDeque<(u16, u64)>,
+    pending_acks: VecDeque<(u16, u64)>,
 }
 
 impl Session {
@@ -142,7 +142,7 @@ impl Protocol for Mqtt {
             .iter()
             .filter_map(|it| if let Target::Room(room) = &it.target { Some(room.clone()) } else { None })
             .collect();
-        let (has_subscribed, nodes_to_subscribe, unacked, last_id, expected_echoes, statuses, retained) =
+        let (has_subscribed, nodes_to_subscribe, unacked, last_packet_id, expected_echoes, presence_payloads, retained_fingerprints) =
             Default::default();
         let (version, status_topic) = (config.version, config.status_topic.clone());
         Ok((
@@ -155,18 +155,18 @@ impl Protocol for Mqtt {
                 has_subscribed,
                 nodes_to_subscribe,
                 unacked,
-                last_id,
+                last_packet_id,
                 expected_echoes,
-                statuses,
-                retained,
+                presence_payloads,
+                retained_fingerprints,
             },
             rooms,
         ))
     }
 
-    async fn session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut input, mut finished) =
-            (self.endpoint.connect().await?, PacketReader::default(), xmpp.finished());
+            (self.endpoint.connect().await?, PacketReader::default(), xmpp.watch_finished_actions());
         let (mut session, mut last_contact) =
             (Session { output: self.connect_packet.clone(), ..Session::default() }, Instant::now());
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
@@ -178,7 +178,7 @@ impl Protocol for Mqtt {
                 self.on_packet(xmpp, packet, &mut session).await?;
             }
             let confirmed = *finished.borrow_and_update();
-            while let Some((id, _)) = session.to_acknowledge.pop_front_if(|(_, action)| *action <= confirmed) {
+            while let Some((id, _)) = session.pending_acks.pop_front_if(|(_, action)| *action <= confirmed) {
                 session.write(self.version.acknowledge(id))?;
             }
             net::send(&mut *connection, &mut session.output).await?;
@@ -206,7 +206,7 @@ impl Protocol for Mqtt {
 }
 
 impl Mqtt {
-    fn filters(&self) -> Vec<(&str, bool)> {
+    fn topic_filters(&self) -> Vec<(&str, bool)> {
         self.routes.iter().filter_map(|it| Some((it.filter.as_deref()?, it.is_acknowledged))).collect()
     }
 
@@ -214,12 +214,12 @@ impl Mqtt {
         match packet {
             Packet::Connected { window, has_session } => {
                 session.window = window.min(UNACKED_MAX).into();
-                let must_subscribe = !(self.filters().is_empty() || has_session && self.has_subscribed);
+                let must_subscribe = !(self.topic_filters().is_empty() || has_session && self.has_subscribed);
                 if must_subscribe {
                     self.expected_echoes.clear();
-                    session.write(self.version.subscribe(SUBSCRIBE_ID, &self.filters()))?;
+                    session.write(self.version.subscribe(SUBSCRIBE_PACKET_ID, &self.topic_filters()))?;
                 } else {
-                    xmpp.status.connected();
+                    xmpp.status.mark_connected();
                 }
                 for message in self.unacked.clone() {
                     self.publish(&message, true, session)?;
@@ -233,11 +233,11 @@ impl Mqtt {
                 }
             }
             Packet::Subscribed { refused } => {
-                if let Some((filter, _)) = refused.first().and_then(|at| self.filters().get(*at).copied()) {
+                if let Some((filter, _)) = refused.first().and_then(|at| self.topic_filters().get(*at).copied()) {
                     return Err(format!("the broker refuses the subscription to {filter}"));
                 }
                 self.has_subscribed = true;
-                xmpp.status.connected();
+                xmpp.status.mark_connected();
             }
             Packet::Acknowledged { id, refusal } => {
                 self.unacked.retain(|it| it.id != Some(id));
@@ -250,7 +250,7 @@ impl Mqtt {
                 for action in self.actions_for_message(xmpp, &message) {
                     last_action_number = xmpp.queue(action).await;
                 }
-                session.to_acknowledge.extend(message.id.map(|id| (id, last_action_number)));
+                session.pending_acks.extend(message.id.map(|id| (id, last_action_number)));
             }
             Packet::Other => {}
         }
@@ -267,14 +267,14 @@ impl Mqtt {
         }
         let routes = || self.routes.iter().filter(|it| it.subscribes_to(&message.topic));
         if routes().any(|it| matches!(it.target, Target::Presence(_))) {
-            self.statuses.insert(message.topic.clone(), message.payload.iter().copied().take(200).collect());
+            self.presence_payloads.insert(message.topic.clone(), message.payload.iter().copied().take(200).collect());
         }
         routes().flat_map(|it| it.to_xmpp(xmpp, message)).collect()
     }
 
     fn is_echo(&mut self, message: &Message) -> bool {
         if message.retain {
-            return self.retained.get(&message.topic) == Some(&fingerprint(&message.payload));
+            return self.retained_fingerprints.get(&message.topic) == Some(&fingerprint(&message.payload));
         }
         let key = (!self.expected_echoes.is_empty()).then(|| (message.topic.clone(), fingerprint(&message.payload)));
         let Some((key, count)) = key.and_then(|key| self.expected_echoes.remove_entry(&key)) else { return false };
@@ -285,13 +285,13 @@ impl Mqtt {
     fn publish(&mut self, message: &Message, is_retransmission: bool, session: &mut Session) -> Result<(), String> {
         if self.version == Version::V3 && self.routes.iter().any(|it| it.subscribes_to(&message.topic)) {
             // A broker that forbids the topic sends no echo, so stale entries must be cleared.
-            if self.expected_echoes.len() >= ECHOES_MAX {
+            if self.expected_echoes.len() >= EXPECTED_ECHOES_MAX {
                 self.expected_echoes.clear();
             }
             *self.expected_echoes.entry((message.topic.clone(), fingerprint(&message.payload))).or_default() += 1;
         }
         if message.retain {
-            self.retained.insert(message.topic.clone(), fingerprint(&message.payload));
+            self.retained_fingerprints.insert(message.topic.clone(), fingerprint(&message.payload));
         }
         session.write(self.version.publish(message, is_retransmission))
     }
@@ -306,8 +306,8 @@ impl Mqtt {
                 xmpp.status.drop_message("a message for MQTT is larger than 64 KiB")
             }
             (Some((mut message, is_acknowledged)), _) => {
-                self.last_id = self.last_id % (SUBSCRIBE_ID - 1) + 1;
-                message.id = is_acknowledged.then_some(self.last_id);
+                self.last_packet_id = self.last_packet_id % (SUBSCRIBE_PACKET_ID - 1) + 1;
+                message.id = is_acknowledged.then_some(self.last_packet_id);
                 self.publish(&message, false, session)?;
                 self.unacked.extend(is_acknowledged.then_some(message));
                 xmpp.status.sent.inc();
@@ -337,8 +337,8 @@ impl Mqtt {
             }));
             xmpp.try_queue(Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
         }
-        if let Some(status) = self.statuses.get(topic).filter(|_| may_watch) {
-            xmpp.try_queue(Action::send(route::presence(status).with_from(from).with_to(account.clone())));
+        if let Some(status) = self.presence_payloads.get(topic).filter(|_| may_watch) {
+            xmpp.try_queue(Action::send(route::presence_from_payload(status).with_from(from).with_to(account.clone())));
         }
     }
 

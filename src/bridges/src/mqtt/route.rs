@@ -95,7 +95,7 @@ fn text_or_base64(payload: &[u8]) -> String {
 }
 
 /// Converts a status topic's payload to a presence stanza.
-pub(super) fn presence(payload: &[u8]) -> Envelope {
+pub(super) fn presence_from_payload(payload: &[u8]) -> Envelope {
     let status = text_or_base64(payload);
     let is_offline = OFFLINE_PAYLOADS.iter().any(|it| it.eq_ignore_ascii_case(status.trim()));
     let mut presence = Envelope::new(StanzaType::Presence(if is_offline {
@@ -179,7 +179,7 @@ impl Route {
                 };
                 vec![Action::send(iq.with_from(xmpp.own_jid.clone()).with_to(service.clone()))]
             }
-            Target::Presence(accounts) => to_each(accounts, presence(payload)),
+            Target::Presence(accounts) => to_each(accounts, presence_from_payload(payload)),
             _ if *retain || payload.is_empty() => Vec::new(),
             Target::Chat(accounts) => to_each(accounts, message(MessageType::Chat, &text_or_base64(payload))),
             Target::Room(RoomConfig { room, .. }) => {

@@ -97,9 +97,9 @@ impl Xmpp {
                 .then_some(RoomEvent::Subject(subject));
         }
         if self.has_bridge_marker(message) {
-            if state.stanza_ids.get(&post.id).is_none() {
-                state.stanza_ids.insert(post.id.clone(), post.stanza_id.clone());
-                state.own_ids.insert(post.stanza_id, post.id);
+            if state.stanza_id_by_own_id.get(&post.id).is_none() {
+                state.stanza_id_by_own_id.insert(post.id.clone(), post.stanza_id.clone());
+                state.own_id_by_stanza_id.insert(post.stanza_id, post.id);
             }
             return None;
         }

@@ -32,7 +32,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaErr
 
 pub(crate) use self::incoming::{Event, RoomEvent};
 pub(crate) use self::outbox::Action;
-pub(crate) use self::post::{OOB, Post, REPLY};
+pub(crate) use self::post::{OOB_NAMESPACE, Post, REPLY_NAMESPACE};
 pub(crate) use self::rooms::{RemoteUser, RoomConfig};
 use crate::net::Endpoint;
 use crate::recent::BoundedMap;
@@ -40,7 +40,7 @@ use crate::{Status, names, protocol};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
 /// The capacity of the event queue, and of the action queue (guarantee P7).
-const QUEUED_MAX: usize = 10_000;
+const QUEUE_CAPACITY: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A bridge's connection to the XMPP server.
@@ -68,11 +68,11 @@ struct State {
     rooms: HashMap<BareJid, rooms::Room>,
     /// The errors for the messages of the current batch, by id.
     bounces: HashMap<Box<str>, Option<StanzaError>>,
-    /// Maps the `id` of each room message from the bridge to the stanza id that the room assigned. `own_ids` is the reverse map.
-    stanza_ids: BoundedMap<String, String>,
-    own_ids: BoundedMap<String, String>,
+    /// Maps the `id` of each room message from the bridge to its room-assigned stanza id. `own_id_by_stanza_id` is the reverse map.
+    stanza_id_by_own_id: BoundedMap<String, String>,
+    own_id_by_stanza_id: BoundedMap<String, String>,
     /// The number of the last queued action.
-    last_queued: u64,
+    last_queued_action: u64,
 }
 
 pub(crate) struct Xmpp {
@@ -110,7 +110,7 @@ pub(crate) fn prepare(
     if let Some(tls) = server.tls {
         component = component.with_tls(Trust::Custom(tls));
     }
-    let ((events, incoming), (actions, outgoing)) = (mpsc::channel(QUEUED_MAX), mpsc::channel(QUEUED_MAX));
+    let ((events, incoming), (actions, outgoing)) = (mpsc::channel(QUEUE_CAPACITY), mpsc::channel(QUEUE_CAPACITY));
     let state = State {
         rooms: rooms.into_iter().map(|it| (it.room.clone(), rooms::Room::new(it))).collect(),
         ..State::default()
@@ -139,7 +139,7 @@ pub(crate) fn prepare(
 fn with_handlers(component: Component, xmpp: &Arc<Xmpp>) -> Component {
     let [connected, disconnected, messages, presence] = [(); 4].map(|()| xmpp.clone());
     component
-        .with_reconnect(Some(protocol::BACKOFF))
+        .with_reconnect(Some(protocol::RECONNECT_BACKOFF))
         .with_identity(Identity::new("gateway", xmpp.status.protocol))
         .with_software("Vesta bridge", env!("CARGO_PKG_VERSION"))
         .on_connect(move |link| {
@@ -183,12 +183,12 @@ impl Xmpp {
 
     /// The id that a room has given to one of the bridge's messages.
     pub(crate) fn stanza_id_of(&self, own_id: &str) -> Option<String> {
-        self.state.lock().stanza_ids.get(own_id).cloned()
+        self.state.lock().stanza_id_by_own_id.get(own_id).cloned()
     }
 
     /// The reverse of [`Xmpp::stanza_id_of`].
     pub(crate) fn own_id_of(&self, stanza_id: &str) -> Option<String> {
-        self.state.lock().own_ids.get(stanza_id).cloned()
+        self.state.lock().own_id_by_stanza_id.get(stanza_id).cloned()
     }
 
     fn bridge_marker(&self) -> Element {

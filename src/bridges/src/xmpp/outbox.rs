@@ -19,7 +19,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The maximum number of retries of an action that a connected server refuses with a temporary error.
 const ATTEMPTS_MAX: u32 = 10;
 /// The key of the status problem that is reported while an action is retried.
-const DELIVERY_PROBLEM: &str = "delivery to XMPP";
+const DELIVERY_STATUS_KEY: &str = "delivery to XMPP";
 
 #[derive(Debug)]
 pub(crate) struct Action {
@@ -116,11 +116,11 @@ impl Xmpp {
         match permit {
             Some(permit) => {
                 permit.send(action);
-                state.last_queued += 1;
+                state.last_queued_action += 1;
             }
             None => self.status.drop_message("too many messages are queued for the XMPP server"),
         }
-        state.last_queued
+        state.last_queued_action
     }
 
     /// Sends an IQ set from the bridge's own address, without the queue.
@@ -132,25 +132,25 @@ impl Xmpp {
     }
 
     /// Watches the sequence number of the last action that was confirmed or dropped.
-    pub(crate) fn finished(&self) -> watch::Receiver<u64> {
+    pub(crate) fn watch_finished_actions(&self) -> watch::Receiver<u64> {
         self.finished.subscribe()
     }
 
     /// Waits until all actions so far are finished.
     pub(crate) async fn flush(&self) {
-        let queued = self.state.lock().last_queued;
+        let queued = self.state.lock().last_queued_action;
         // This cannot fail, because `self` owns the watch channel's sender.
-        let _ = self.finished().wait_for(|finished| *finished >= queued).await;
+        let _ = self.watch_finished_actions().wait_for(|finished| *finished >= queued).await;
     }
 
     pub(super) async fn run_outbox(&self, mut actions: mpsc::Receiver<Action>) {
         let mut batch = Vec::new();
         while let count @ 1.. = actions.recv_many(&mut batch, BATCH_SIZE).await {
             while let Some(problem) = self.try_batch(&mut batch).await {
-                self.status.set_problem(DELIVERY_PROBLEM, Some(problem));
+                self.status.set_problem(DELIVERY_STATUS_KEY, Some(problem));
                 tokio::time::sleep(RETRY_AFTER).await;
             }
-            self.status.set_problem(DELIVERY_PROBLEM, None);
+            self.status.set_problem(DELIVERY_STATUS_KEY, None);
             self.finished.send_modify(|finished| *finished += count as u64);
         }
     }

@@ -2,9 +2,9 @@
 
 use vesta_xmpp::{BareJid, Element, ns};
 
-pub(crate) const REPLY: &str = "urn:xmpp:reply:0";
-pub(crate) const OOB: &str = "jabber:x:oob";
-const FALLBACK: &str = "urn:xmpp:fallback:0";
+pub(crate) const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
+pub(crate) const OOB_NAMESPACE: &str = "jabber:x:oob";
+const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Post {
@@ -37,8 +37,8 @@ impl Post {
             message.attribute("id").unwrap_or_default(),
             message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default(),
         );
-        let quotation = message.children().find(|it| it.is(FALLBACK, "fallback") && it.attribute("for") == Some(REPLY));
-        let bound = |name| quotation?.child(FALLBACK, "body")?.attribute(name)?.parse::<usize>().ok();
+        let quotation = message.children().find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+        let bound = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
         let reactions =
             message.child(ns::REACTIONS, "reactions").map(|it| it.children().take(20).map(Element::text).collect());
@@ -53,10 +53,10 @@ impl Post {
                 .collect(),
             body,
             replaces: id_of(ns::CORRECTION, "replace"),
-            reply_to: id_of(REPLY, "reply"),
+            reply_to: id_of(REPLY_NAMESPACE, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
             retracts: id_of(ns::RETRACTION, "retract"),
-            file: message.child(OOB, "x").and_then(|it| it.child(OOB, "url")).map(Element::text),
+            file: message.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text),
         }
     }
 

@@ -61,7 +61,7 @@ pub(super) struct Room {
     pub(super) occupants: HashSet<String>,
     pub(super) subject: Option<String>,
     /// The time from which a rejoin requests history, in milliseconds since 1970. `None` before the first join.
-    history_since: Option<u64>,
+    history_since_ms: Option<u64>,
     seen_messages: BoundedMap<u64, ()>,
     hasher: RandomState,
 }
@@ -73,9 +73,9 @@ fn now() -> u64 {
 
 impl Room {
     pub(super) fn new(config: RoomConfig) -> Self {
-        let (bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher) =
+        let (bridged_occupants, pending_joins, occupants, subject, history_since_ms, seen_messages, hasher) =
             Default::default();
-        Self { config, bridged_occupants, pending_joins, occupants, subject, history_since, seen_messages, hasher }
+        Self { config, bridged_occupants, pending_joins, occupants, subject, history_since_ms, seen_messages, hasher }
     }
 
     pub(super) fn reset(&mut self) {
@@ -95,14 +95,14 @@ impl Room {
         self.pending_joins.remove(address)?.send(outcome).ok()
     }
 
-    /// Records a message for deduplication, and advances `history_since`. Returns whether the message is new.
+    /// Records a message for deduplication, and advances `history_since_ms`. Returns whether the message is new.
     pub(super) fn record_message(&mut self, from: &str, post: &Post) -> bool {
-        self.history_since = self.history_since.max(Some(now().saturating_sub(HISTORY_OVERLAP_MS)));
+        self.history_since_ms = self.history_since_ms.max(Some(now().saturating_sub(HISTORY_OVERLAP_MS)));
         self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
     }
 
     fn join_payload(&mut self, wants_history: bool) -> Element {
-        let history = match self.history_since.filter(|_| wants_history) {
+        let history = match self.history_since_ms.filter(|_| wants_history) {
             Some(since) => Element::new(ns::MUC, "history").with("since", DateTime::from_unix_ms(since).to_string()),
             None => Element::new(ns::MUC, "history").with("maxstanzas", "0"),
         };
@@ -203,7 +203,7 @@ impl Xmpp {
         self.with_room(room, |it| it.pending_joins.remove(address))?;
         let (_, is_created) = joined.map_err(|_| Error::TimedOut("the join"))?.map_err(|_| Error::NotConnected)??;
         if is_own {
-            self.with_room(room, |it| it.history_since = it.history_since.or(Some(started)))?;
+            self.with_room(room, |it| it.history_since_ms = it.history_since_ms.or(Some(started)))?;
         }
         if is_created {
             let defaults = Element::new(ns::MUC_OWNER, "query")
