@@ -88,10 +88,10 @@ impl Ldap {
     /// # Errors
     /// No server returned a complete listing.
     pub async fn list(&self) -> Result<Listing, String> {
-        self.pool.run(Purpose::Search, |ldap| self.read(ldap)).await
+        self.pool.run(Purpose::Search, |ldap| self.read_listing(ldap)).await
     }
 
-    async fn read(&self, mut ldap: ldap3::Ldap) -> Result<Listing, LdapError> {
+    async fn read_listing(&self, mut ldap: ldap3::Ldap) -> Result<Listing, LdapError> {
         let (config, mut listing, mut ambiguous) = (&self.config, Listing::default(), Vec::new());
         self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
             let users = self.users_from_entry(&entry);

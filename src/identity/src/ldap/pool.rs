@@ -13,7 +13,7 @@ use super::Config;
 use crate::metrics;
 
 /// How long a failed server is skipped. While all servers are skipped, logins fail immediately.
-const BACKOFF: Duration = Duration::from_secs(3);
+const FAILED_SERVER_BACKOFF: Duration = Duration::from_secs(3);
 /// The maximum age of a pooled connection. Closing old connections also moves traffic back to the preferred server after a failover.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 
@@ -129,7 +129,7 @@ impl Pool {
             }
         }
         for server in 0..self.config.urls.len() {
-            if self.failures.lock()[server].as_ref().is_some_and(|(at, _)| at.elapsed() < BACKOFF) {
+            if self.failures.lock()[server].as_ref().is_some_and(|(at, _)| at.elapsed() < FAILED_SERVER_BACKOFF) {
                 continue;
             }
             let outcome = async { attempt(self.open(server, purpose).await?).await }.await;

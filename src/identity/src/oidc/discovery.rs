@@ -18,7 +18,7 @@ const CACHE_TTL: Duration = Duration::from_secs(600);
 /// How long the cache stays in use while the provider is unavailable.
 const STALE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The minimum time between two loads, however many tokens name unknown keys.
-const LOAD_INTERVAL: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 
 /// The provider's metadata (OpenID Connect Discovery §3).
@@ -73,7 +73,7 @@ impl Oidc {
         }
     }
 
-    async fn load(&self) -> Result<ProviderInfo, Failure> {
+    async fn fetch_provider_info(&self) -> Result<ProviderInfo, Failure> {
         let url = self.config.discovery_url();
         let metadata = serde_json::from_value::<Metadata>(self.get("discovery", &url).await?);
         let metadata =
@@ -107,10 +107,10 @@ impl Oidc {
         let mut cache = self.cache.lock().clone();
         // If another task finished a load while this one waited for the permit, reuse its result.
         if cache.last_attempt.as_ref().is_none_or(|(at, _)| *at < requested_at) {
-            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + LOAD_INTERVAL))
+            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + RELOAD_INTERVAL_MIN))
                 .await;
             let error =
-                self.load().await.map(|loaded| cache.current = Some(Arc::new(loaded))).err().map(|it| it.to_string());
+                self.fetch_provider_info().await.map(|loaded| cache.current = Some(Arc::new(loaded))).err().map(|it| it.to_string());
             if let Some(cause) =
                 error.as_ref().filter(|_| cache.last_attempt.as_ref().is_none_or(|(_, before)| *before != error))
             {
