@@ -15,7 +15,7 @@ use crate::rules::CompiledRule;
 use crate::selector::Selector;
 
 /// The maximum number of entries in each list: plug-ins, webhooks and rules.
-const ENTRIES_MAX: usize = 200;
+const ENTRIES_PER_LIST_MAX: usize = 200;
 
 /// Plug-ins, webhooks and rules.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -194,7 +194,7 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
             return Err(format!("duplicate {kind} name {name}"));
         }
     }
-    (seen.len() <= ENTRIES_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_MAX} {kind}s"))
+    (seen.len() <= ENTRIES_PER_LIST_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_PER_LIST_MAX} {kind}s"))
 }
 
 fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {

@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaErr
 
 use crate::Hub;
 use crate::config::{Action, Config};
-use crate::grpc::{Client, PROVIDER};
+use crate::grpc::{Client, AUTH_PROVIDER_NAME};
 use crate::rewrite::{reject, reject_too_large};
 use crate::rules::CompiledRule;
 
@@ -70,7 +70,7 @@ impl Extensions {
     }
 
     /// The plug-in that answers a request to a virtual host, or to its sender's own account.
-    fn responder(&self, stanza: &Envelope) -> Option<&Client> {
+    fn plugin_for_iq(&self, stanza: &Envelope) -> Option<&Client> {
         let payload =
             stanza.payload.as_ref().filter(|_| matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set)))?;
         let plugin = self.plugins.iter().find(|it| it.config.namespaces.iter().any(|it| **it == *payload.namespace))?;
@@ -185,7 +185,7 @@ impl Extensions {
             };
         }
         match &decision {
-            Decision::Pass(stanza) if let Some(plugin) = self.responder(stanza) => {
+            Decision::Pass(stanza) if let Some(plugin) = self.plugin_for_iq(stanza) => {
                 Box::pin(plugin.answer(stanza, self.quota_key(stanza))).await
             }
             _ => decision,
@@ -197,7 +197,7 @@ impl Inspector for Extensions {
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision> {
         let mut selectors = self.rules.iter().map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
         let is_selected = selectors.any(|it| it.matches(stanza, &self.hub))
-            || self.responder(stanza).is_some()
+            || self.plugin_for_iq(stanza).is_some()
             || !self.relay_targets(stanza).is_empty();
         is_selected.then(|| Box::pin(self.clone().decide(stanza.clone())) as _)
     }
@@ -220,7 +220,7 @@ impl Observer for Extensions {
 #[async_trait]
 impl Authenticator for Extensions {
     fn name(&self) -> &'static str {
-        PROVIDER
+        AUTH_PROVIDER_NAME
     }
 
     fn checks_passwords(&self) -> bool {

@@ -30,7 +30,7 @@ mod proto {
 }
 
 /// The provider's name in `authentication.providers`.
-pub(crate) const PROVIDER: &str = "plugin";
+pub(crate) const AUTH_PROVIDER_NAME: &str = "plugin";
 /// The limit on concurrent calls per plug-in and router, in total and per sender. Further calls fail immediately.
 const CALL_BUDGET: Budget = Budget { capacity: 4_096, share: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
@@ -250,7 +250,7 @@ impl Client {
             .call("authenticate", self.stub().authenticate(self.request(credentials)), |it| Ok(it.outcome()))
             .await
         {
-            Some(Answer::Accepted) => Outcome::Accepted(Some(Identity::new(PROVIDER, account.clone()))),
+            Some(Answer::Accepted) => Outcome::Accepted(Some(Identity::new(AUTH_PROVIDER_NAME, account.clone()))),
             Some(Answer::Rejected) => Outcome::Rejected,
             Some(Answer::Unknown) => Outcome::Unknown,
             None => Outcome::Unavailable,

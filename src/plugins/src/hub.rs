@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Envelope, Jid};
 use crate::metrics;
 
 /// The capacity of each receiver's event queue, and of the queue of stanzas to be routed.
-const QUEUED_MAX: usize = 8_192;
+const QUEUE_CAPACITY: usize = 8_192;
 
 /// An event to be delivered to plug-ins and webhooks.
 #[derive(Clone, Debug)]
@@ -84,9 +84,9 @@ pub struct Hub {
 
 impl Default for Hub {
     fn default() -> Self {
-        let ((stanzas, outbox), (queues, groups, statuses)) = (mpsc::channel(QUEUED_MAX), Default::default());
+        let ((stanzas, outbox), (queues, groups, statuses)) = (mpsc::channel(QUEUE_CAPACITY), Default::default());
         Self {
-            events: broadcast::Sender::new(QUEUED_MAX),
+            events: broadcast::Sender::new(QUEUE_CAPACITY),
             stanzas,
             outbox: Mutex::new(Some(outbox)),
             queues,
@@ -108,10 +108,10 @@ pub(crate) struct Queue {
 impl Queue {
     fn push(&self, event: Event) {
         let mut events = self.events.lock();
-        if !self.per_account_limit.lock().admits(&event, events.len(), QUEUED_MAX) {
+        if !self.per_account_limit.lock().admits(&event, events.len(), QUEUE_CAPACITY) {
             return metrics::count_dropped("event", 1);
         }
-        if events.len() >= QUEUED_MAX {
+        if events.len() >= QUEUE_CAPACITY {
             events.pop_front();
             metrics::count_dropped("event", 1);
         }
@@ -246,7 +246,7 @@ mod tests {
             data: vec![("sender", sender)],
         });
         queue.push(event("first@example.com".into()));
-        (0..2 * QUEUED_MAX).for_each(|resource| queue.push(event(format!("flooder@example.com/{resource}"))));
+        (0..2 * QUEUE_CAPACITY).for_each(|resource| queue.push(event(format!("flooder@example.com/{resource}"))));
         queue.push(event("last@example.com".into()));
         let events = queue.events.lock();
         assert_eq!(

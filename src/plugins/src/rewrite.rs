@@ -10,9 +10,9 @@ use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 use crate::edits::EditedText;
 use crate::visible::{all_text, is_text_element, is_xhtml, text_attribute, xhtml_texts};
 
-const FALLBACK: &str = "urn:xmpp:fallback:0";
+const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// Namespaces whose elements refer to positions in the body: references (XEP-0372), markup (XEP-0394) and fallbacks (XEP-0428).
-const POSITIONAL_NAMESPACES: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK];
+const POSITIONAL_NAMESPACES: [&str; 3] = ["urn:xmpp:reference:0", "urn:xmpp:markup:0", FALLBACK_NAMESPACE];
 
 pub(crate) fn reject(stanza: &Envelope, error: &StanzaError) -> Decision {
     Decision::Stop(stanza.error(error).map(Arc::new))
@@ -97,7 +97,7 @@ fn rewrite_children(parent: &Element, change: &mut dyn FnMut(&Element, &str) -> 
 
 /// An element with its positions adjusted to the new texts.
 fn with_mapped_positions(element: &Element, body: &EditedText, subject: &EditedText) -> Element {
-    let edited = if element.is(FALLBACK, "subject") { subject } else { body };
+    let edited = if element.is(FALLBACK_NAMESPACE, "subject") { subject } else { body };
     let with_mapped_attributes = ["start", "begin", "end"].into_iter().fold(element.without_content(), |copy, name| {
         let position = element.attribute(name).and_then(|position| position.parse().ok());
         copy.with_optional(name, position.map(|position| edited.map_position(position, name == "end").to_string()))

@@ -5,9 +5,9 @@ use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
 
 use crate::Hub;
 
-type KindTest = fn(StanzaType) -> bool;
+type KindPredicate = fn(StanzaType) -> bool;
 
-const KINDS: [(&str, KindTest); 6] = [
+const KINDS: [(&str, KindPredicate); 6] = [
     ("message", |it| matches!(it, StanzaType::Message(_))),
     ("chat", |it| matches!(it, StanzaType::Message(MessageType::Chat | MessageType::Normal))),
     ("groupchat", |it| it == StanzaType::Message(MessageType::Groupchat)),
@@ -56,7 +56,7 @@ fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &Hub) -> boo
 
 #[derive(Debug)]
 pub(crate) struct Selector {
-    kinds: Vec<KindTest>,
+    kinds: Vec<KindPredicate>,
     senders: Vec<AddressPattern>,
     recipients: Vec<AddressPattern>,
 }

@@ -7,7 +7,7 @@ use unicode_normalization::char::decompose_compatible;
 use vesta_xmpp::element::Node;
 use vesta_xmpp::{Element, ns};
 
-const XHTML: &str = "http://jabber.org/protocol/xhtml-im";
+const XHTML_NAMESPACE: &str = "http://jabber.org/protocol/xhtml-im";
 /// Elements whose content is visible text. They match at any depth, so also in forwarded messages. Every `<reason/>` counts too.
 const TEXT_ELEMENTS: [(&str, &[&str]); 11] = [
     (ns::CLIENT, &["body", "subject", "status"]),
@@ -34,7 +34,7 @@ const INLINE_ELEMENTS: [&str; 13] =
     ["a", "abbr", "acronym", "b", "cite", "code", "em", "i", "img", "q", "span", "strong", "u"];
 
 pub(crate) fn is_xhtml(element: &Element) -> bool {
-    element.is(XHTML, "html")
+    element.is(XHTML_NAMESPACE, "html")
 }
 
 /// Whether an element's character data, taken together, is one visible text.
