@@ -141,7 +141,7 @@ impl Account {
     }
 
     /// Records the keys that the changes add. Must be called before the changes are written.
-    pub(crate) fn record_keys(&self, changes: &[Change]) {
+    pub(crate) fn record_added_keys(&self, changes: &[Change]) {
         for change in changes {
             if let Change::DataPut { key, .. } = change {
                 self.keys.insert(key);

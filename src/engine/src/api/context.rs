@@ -218,7 +218,7 @@ impl<'a> Context<'a> {
     /// # Errors
     /// The store failed. Nothing is changed.
     pub async fn write(&self, changes: Vec<Change>) -> Result<(), StoreError> {
-        self.account.record_keys(&changes);
+        self.account.record_added_keys(&changes);
         self.ports.yield_if_fenced(self.ports.store().write(self.ports.fence(), &self.account.jid, changes).await)
     }
 }

@@ -96,7 +96,7 @@ impl Deployment {
     }
 
     /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
-    pub(crate) fn owner_hooks(&self, domain: &str) -> Option<&Hooks> {
+    pub(crate) fn owning_host_hooks(&self, domain: &str) -> Option<&Hooks> {
         self.hooks_for(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
     }
 

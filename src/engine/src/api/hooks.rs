@@ -169,7 +169,7 @@ pub enum Privilege {
 }
 
 /// Says whether a stored value is a ban.
-type IsBan = fn(&[u8]) -> bool;
+type BanPredicate = fn(&[u8]) -> bool;
 
 /// The handlers of one kind of event.
 pub(crate) struct HookPoint<E> {
@@ -233,7 +233,7 @@ pub struct Hooks {
     /// The namespaces whose `<enable/>` sets a session's slot when a client sends it with Bind 2 (XEP-0386).
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
     stream_features: Vec<Element>,
-    iq: HashMap<&'static str, Vec<IqEntry>>,
+    iq_handlers: HashMap<&'static str, Vec<IqEntry>>,
     registration: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
     /// Each module's name, whether it is enabled, and the domains of its services.
@@ -262,7 +262,7 @@ pub struct Hooks {
     pub(crate) account_removed: HookPoint<AccountRemoved>,
     pub(crate) access_ended: HookPoint<AccessEnded>,
     pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
-    pub(crate) bans: Vec<(&'static str, IsBan)>,
+    pub(crate) bans: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) archive_retention: Option<u64>,
 }
@@ -348,7 +348,7 @@ impl Hooks {
             "two modules answer the IQ {namespace}#{}",
             entry.name
         );
-        self.iq.entry(namespace).or_default().push(entry);
+        self.iq_handlers.entry(namespace).or_default().push(entry);
     }
 
     /// Sets the handler for registration requests before authentication, and makes streams offer registration. The last handler set wins.
@@ -505,7 +505,7 @@ impl Hooks {
         name: &str,
         scope: Scope,
     ) -> Option<&Arc<dyn IqHandler>> {
-        let entries = self.iq.get(namespace)?;
+        let entries = self.iq_handlers.get(namespace)?;
         entries
             .iter()
             .find(|entry| entry.kind == kind && entry.name == name && entry.scope == scope)

@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The set is reloaded each time it has grown by this many keys, because it does not notice removals.
-const RELOAD_STEP: usize = 256;
+const NEW_KEYS_PER_RELOAD: usize = 256;
 
 /// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record its keys through a
 /// shared reference.
@@ -32,7 +32,7 @@ impl StoredKeys {
         let Some(hashes) = loaded.as_mut() else { return };
         if let Err(at) = hashes.binary_search(&hash(key)) {
             hashes.insert(at, hash(key));
-            loaded.take_if(|hashes| hashes.len() % RELOAD_STEP == 0);
+            loaded.take_if(|hashes| hashes.len() % NEW_KEYS_PER_RELOAD == 0);
         }
     }
 

@@ -13,7 +13,7 @@ use super::hooks::{Context, Hook, IqResponse, Timer};
 use crate::data::delivery_class::DeliveryClass;
 
 /// How many timers an account may have (P7). A request counts until its timeout, even if it is answered earlier.
-const TIMERS_MAX: usize = 256;
+const TIMERS_PER_ACCOUNT_MAX: usize = 256;
 
 /// An account's running timers, by id.
 #[derive(Default)]
@@ -80,7 +80,7 @@ impl Context<'_> {
 
     fn start_timer(&mut self, delay: Duration, pending: Pending) -> Result<(), StanzaError> {
         let timers = &mut self.account.timers.0;
-        if timers.len() >= TIMERS_MAX {
+        if timers.len() >= TIMERS_PER_ACCOUNT_MAX {
             return Err(StanzaError::new(Condition::ResourceConstraint).with_text("Too many requests are pending."));
         }
         let id = timers.last_key_value().map_or(0, |(id, _)| id + 1);

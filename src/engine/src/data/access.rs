@@ -7,13 +7,13 @@ use bytes::Bytes;
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::identity::{Identity, LINK_PREFIX, identity_key};
+use super::identity::{Identity, LINK_KEY_PREFIX, identity_key};
 use super::time::Timestamp;
 
 /// The name of the provider that checks Vesta's stored passwords.
 pub const INTERNAL: &str = "internal";
-pub(crate) const CERTIFICATE: &str = "certificate";
-pub(crate) const ANONYMOUS: &str = "anonymous";
+pub(crate) const CERTIFICATE_PROVIDER: &str = "certificate";
+pub(crate) const ANONYMOUS_PROVIDER: &str = "anonymous";
 /// The key of the stored value that marks an account as self-registered, which means that its user chose the name.
 pub const SELF_REGISTERED: &str = "identity:self-registered";
 
@@ -85,7 +85,7 @@ impl Access {
     pub fn owner(&self) -> Option<&str> {
         let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
         let providers =
-            providers.filter_map(|(key, _)| key.strip_prefix(LINK_PREFIX)).filter(|name| *name != CERTIFICATE);
+            providers.filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX)).filter(|name| *name != CERTIFICATE_PROVIDER);
         providers.min_by_key(|name| (*name != INTERNAL, *name == "oidc", *name))
     }
 

@@ -33,21 +33,21 @@ impl ArchiveIds {
             return id.to_string();
         }
         let tag = self.hash(id.0, owner.as_str());
-        format!("{:032x}", u128::from(tag) << 64 | u128::from(id.0 ^ self.mask(tag)))
+        format!("{:032x}", u128::from(tag) << 64 | u128::from(id.0 ^ self.mask_for_tag(tag)))
     }
 
     /// The inverse of [`ArchiveIds::format`]. `None` for any text that it does not produce for this owner.
     pub fn parse(self, owner: &BareJid, text: &str) -> Option<StoredId> {
         let number = u128::from_str_radix(text, 16).ok()?;
         let id = match text.len() {
-            32 => StoredId(number as u64 ^ self.mask((number >> 64) as u64)),
+            32 => StoredId(number as u64 ^ self.mask_for_tag((number >> 64) as u64)),
             _ => StoredId(number.try_into().ok()?),
         };
         (self.format(owner, id) == text).then_some(id)
     }
 
     /// Derives the mask from a MAC. It hashes the empty string, which is no valid JID, so a mask is never itself a MAC.
-    fn mask(self, tag: u64) -> u64 {
+    fn mask_for_tag(self, tag: u64) -> u64 {
         self.hash(tag, "")
     }
 

@@ -24,7 +24,7 @@ impl DeliveryClass {
     }
 
     /// The class of a stanza that an entity sends to its occupants.
-    pub(crate) fn of_entity(stanza: &Envelope) -> Self {
+    pub(crate) fn of_entity_stanza(stanza: &Envelope) -> Self {
         use PresenceType::{Available, Unavailable};
         match stanza.kind {
             StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(Available | Unavailable) => {

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
-use super::access::{Access, CERTIFICATE, INTERNAL};
+use super::access::{Access, CERTIFICATE_PROVIDER, INTERNAL};
 use super::ports::OutcomeUnknown;
 use super::provider::Outcome;
 
 /// The namespace of administrators' account requests, such as `<provision/>`.
 pub const NAMESPACE: &str = "urn:vesta:account";
-pub(crate) const LINK_PREFIX: &str = "identity:";
+pub(crate) const LINK_KEY_PREFIX: &str = "identity:";
 
 /// A user, as an external provider describes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Identity {
 
 /// The key of an account's link to a provider.
 pub fn identity_key(provider: &str) -> String {
-    [LINK_PREFIX, provider].concat()
+    [LINK_KEY_PREFIX, provider].concat()
 }
 
 impl Identity {
@@ -41,10 +41,10 @@ impl Identity {
 
     /// Serializes the link that is stored with the account. If the stored link equals the result, the account is up to date.
     pub fn record(&self) -> Bytes {
-        self.record_element().to_bytes("")
+        self.to_stored_element().to_bytes("")
     }
 
-    pub(crate) fn record_element(&self) -> Element {
+    pub(crate) fn to_stored_element(&self) -> Element {
         let profile: String = self.profile.iter().map(|(path, value)| format!("{path}\0{value}\0")).collect();
         let record = Element::new("", "identity").with("subject", &self.subject).with("password", &self.password_stamp);
         record.with("profile", encode_base64(&Hash::Sha256.of(profile.as_bytes())[..12]))
@@ -118,7 +118,7 @@ impl Lookup {
             Outcome::Rejected => owner == Some(INTERNAL),
             Outcome::Unknown => owner != Some(&self.provider),
             // If the account has an owner, the last synchronization decides. An account without one may belong to the directory.
-            Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE) => true,
+            Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE_PROVIDER) => true,
             Outcome::Unavailable => return Err(OutcomeUnknown),
         })
     }

@@ -16,7 +16,7 @@ use super::store::{Fence, Verifier};
 
 /// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store again (P7: about
 /// 250 bytes each).
-const ENTRIES_MIN: usize = 2_048;
+const CACHED_LOGINS_MIN: usize = 2_048;
 
 /// A verifier, and whether a login may succeed with it.
 #[derive(Clone, Debug)]
@@ -45,8 +45,8 @@ struct State {
     current: HashMap<Key, (Fence, LoginVerifier)>,
     previous: HashMap<Key, (Fence, LoginVerifier)>,
     /// The generations of accepted logins: the current half of the cache, then the previous half.
-    accepted: [HashMap<BareJid, (Fence, Generation)>; 2],
-    changes: u64,
+    accepted_logins: [HashMap<BareJid, (Fence, Generation)>; 2],
+    change_count: u64,
 }
 
 type Key = (BareJid, Hash);
@@ -58,7 +58,7 @@ pub(crate) struct ChangeCount(u64);
 impl LoginCache {
     /// Returns the current value of the change counter.
     pub(crate) fn change_count(&self) -> ChangeCount {
-        ChangeCount(self.state().changes)
+        ChangeCount(self.state().change_count)
     }
 
     /// Caches a verifier, unless an account has changed since `change_count` was taken.
@@ -71,10 +71,10 @@ impl LoginCache {
         found: LoginVerifier,
     ) {
         let mut state = self.state();
-        if state.changes != change_count.0 {
+        if state.change_count != change_count.0 {
             return;
         }
-        if state.current.len() >= ENTRIES_MIN {
+        if state.current.len() >= CACHED_LOGINS_MIN {
             state.previous = std::mem::take(&mut state.current);
         }
         state.current.insert((account.clone(), hash), (fence, found));
@@ -90,7 +90,7 @@ impl LoginCache {
     }
 
     /// Caches the generation of an accepted login, unless an account has changed since `change_count` was taken.
-    pub(crate) fn record_accepted(
+    pub(crate) fn record_accepted_login(
         &self,
         change_count: ChangeCount,
         fence: Fence,
@@ -98,27 +98,27 @@ impl LoginCache {
         generation: Generation,
     ) {
         let mut state = self.state();
-        if state.changes != change_count.0 {
+        if state.change_count != change_count.0 {
             return;
         }
-        if state.accepted[0].len() >= ENTRIES_MIN {
-            state.accepted[1] = std::mem::take(&mut state.accepted[0]);
+        if state.accepted_logins[0].len() >= CACHED_LOGINS_MIN {
+            state.accepted_logins[1] = std::mem::take(&mut state.accepted_logins[0]);
         }
-        state.accepted[0].insert(account.clone(), (fence, generation));
+        state.accepted_logins[0].insert(account.clone(), (fence, generation));
     }
 
     /// The generation of the account's latest login, if its access has not changed since.
     pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<Generation> {
-        let (cached_fence, generation) = *self.state().accepted.iter().find_map(|half| half.get(account))?;
+        let (cached_fence, generation) = *self.state().accepted_logins.iter().find_map(|half| half.get(account))?;
         (cached_fence == fence).then_some(generation)
     }
 
     /// Drops an account's entries and invalidates reads in flight. Call it when the account's verifiers or access may have changed.
     pub(crate) fn invalidate(&self, account: &BareJid) {
         let mut state = self.state();
-        state.changes += 1;
-        let State { current, previous, accepted, .. } = &mut *state;
-        accepted.iter_mut().for_each(|half| _ = half.remove(account));
+        state.change_count += 1;
+        let State { current, previous, accepted_logins, .. } = &mut *state;
+        accepted_logins.iter_mut().for_each(|half| _ = half.remove(account));
         for entries in [current, previous] {
             entries.retain(|(cached_account, _), _| cached_account != account);
         }
@@ -190,10 +190,10 @@ mod tests {
     #[test]
     fn cache_keeps_the_newest_entries_up_to_twice_the_limit() {
         let logins = LoginCache::default();
-        (0..3 * ENTRIES_MIN).for_each(|number| insert(&logins, &account(number)));
+        (0..3 * CACHED_LOGINS_MIN).for_each(|number| insert(&logins, &account(number)));
         let kept =
-            (0..3 * ENTRIES_MIN).filter(|number| take_succeeds(&logins, FENCE, &account(*number), Hash::Sha1)).count();
-        assert_eq!(kept, 2 * ENTRIES_MIN);
+            (0..3 * CACHED_LOGINS_MIN).filter(|number| take_succeeds(&logins, FENCE, &account(*number), Hash::Sha1)).count();
+        assert_eq!(kept, 2 * CACHED_LOGINS_MIN);
         assert!(!take_succeeds(&logins, FENCE, &account(0), Hash::Sha1));
     }
 }

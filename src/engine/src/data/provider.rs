@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::access::{ANONYMOUS, Access, CERTIFICATE, INTERNAL};
+use super::access::{ANONYMOUS_PROVIDER, Access, CERTIFICATE_PROVIDER, INTERNAL};
 use super::identity::{Identity, Lookup};
 
 /// An external provider, such as a directory. It logs the cause when it is unavailable.
@@ -69,8 +69,8 @@ impl Provider {
     pub fn name(&self) -> &'static str {
         match self {
             Provider::Internal => INTERNAL,
-            Provider::Certificate => CERTIFICATE,
-            Provider::Anonymous => ANONYMOUS,
+            Provider::Certificate => CERTIFICATE_PROVIDER,
+            Provider::Anonymous => ANONYMOUS_PROVIDER,
             Provider::External(authenticator) => authenticator.name(),
         }
     }

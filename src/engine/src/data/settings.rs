@@ -84,8 +84,8 @@ impl Limits {
     /// The maximum size of a message that is stored or delivered, after modules have changed it. It is at least 960 KiB, just under the 1
     /// MiB that `vesta-client` reads, so that lowering the stanza limit does not hide stored messages of an ordinary size.
     pub fn message_bytes(&self) -> usize {
-        const SERVER_ADDITIONS: usize = 64 << 10;
-        (self.stanza_bytes + SERVER_ADDITIONS).max((1 << 20) - SERVER_ADDITIONS)
+        const SERVER_ADDED_BYTES: usize = 64 << 10;
+        (self.stanza_bytes + SERVER_ADDED_BYTES).max((1 << 20) - SERVER_ADDED_BYTES)
     }
 
     /// Checks a message's size.

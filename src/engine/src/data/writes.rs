@@ -205,11 +205,11 @@ impl MessageStoreCache {
     }
 
     /// Whether the cache knows that this pair of sender and recipient full JID has no offline messages.
-    pub(crate) fn is_known_without_offline(&self, pair: KeyHash) -> bool {
+    pub(crate) fn pair_has_no_offline_messages(&self, pair: KeyHash) -> bool {
         self.loaded.is_some_and(|loaded| loaded.pair_without_offline == Some(pair))
     }
 
-    /// Sets or clears the one pair that [`MessageStoreCache::is_known_without_offline`] remembers.
+    /// Sets or clears the one pair that [`MessageStoreCache::pair_has_no_offline_messages`] remembers.
     pub(crate) fn set_pair_without_offline(&mut self, pair: Option<KeyHash>) {
         if let Some(loaded) = &mut self.loaded {
             loaded.pair_without_offline = pair;

@@ -167,7 +167,7 @@ impl Engine {
         ports: &dyn Ports,
     ) {
         if let Some(mut context) = self.deployment.context(account, Some(session), ports) {
-            dispatch::outbound(&mut context, session, stanza).await;
+            dispatch::handle_outbound(&mut context, session, stanza).await;
             if let Some(error) = context.close_error.take() {
                 ports.close(&context.account.jid, session.key, error).await;
             }
@@ -181,7 +181,7 @@ impl Engine {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         match service {
             Some(hosted_service) => dispatch::handle_for_service(&mut context, &*hosted_service.service, stanza).await,
-            None => dispatch::inbound(&mut context, stanza).await,
+            None => dispatch::handle_inbound(&mut context, stanza).await,
         }
     }
 
@@ -269,7 +269,7 @@ impl Engine {
     /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas' original order.
     pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
-        dispatch::undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
+        dispatch::handle_undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
 
     /// Continues to flush offline messages, now that the sessions have capacity for them.

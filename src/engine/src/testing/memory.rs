@@ -269,7 +269,7 @@ impl AccountRow {
         Ok(())
     }
 
-    fn find(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
+    fn query_messages(&self, query: &StoredQuery) -> Vec<&MessageEntry> {
         let matches = |entry: &&MessageEntry| {
             let matches_view = match query.view {
                 View::Archived => entry.archived,
@@ -461,7 +461,7 @@ impl Store for MemoryStore {
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
         let data = self.begin_call("log_page")?;
         let Some(row) = data.accounts.get(account) else { return Ok(Vec::new()) };
-        let found = row.find(query);
+        let found = row.query_messages(query);
         let limit = query.limit as usize;
         let skipped = if query.backwards { found.len().saturating_sub(limit) } else { 0 };
         let message = |entry: &&MessageEntry| StoredMessage {
@@ -474,7 +474,7 @@ impl Store for MemoryStore {
 
     async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
         let data = self.begin_call("log_count")?;
-        Ok(data.accounts.get(account).map_or(0, |row| row.find(query).len() as u64))
+        Ok(data.accounts.get(account).map_or(0, |row| row.query_messages(query).len() as u64))
     }
 
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {

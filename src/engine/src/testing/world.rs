@@ -90,13 +90,13 @@ impl World {
         state.last_id += 1;
         let key = SessionKey { number: state.last_id, epoch: 1 };
         let session = Session::new(key, jid, state.now);
-        state.bound.push(BoundSession {
+        state.bound_sessions.push(BoundSession {
             session: Arc::new(session),
             inbox: Default::default(),
             last_stored_id: 0,
             stored_id_at_leader_change: 0,
             high_water_marks: Default::default(),
-            closed: None,
+            close_error: None,
         });
         Actor { world: self, key }
     }
@@ -187,7 +187,7 @@ impl World {
     #[track_caller]
     pub fn nobody_receives_anything(&self) {
         let state = self.ports.state();
-        for bound in &state.bound {
+        for bound in &state.bound_sessions {
             if let Some(stanza) = bound.inbox.front() {
                 panic!("{} received, unexpectedly:\n  {}", bound.session.jid, format_stanza(stanza));
             }
@@ -200,7 +200,7 @@ impl World {
     /// Discards all stanzas received so far.
     pub fn forget_received(&self) {
         let mut state = self.ports.state();
-        state.bound.iter_mut().for_each(|bound| bound.inbox.clear());
+        state.bound_sessions.iter_mut().for_each(|bound| bound.inbox.clear());
         state.sent_to_remote.clear();
     }
 
@@ -210,7 +210,7 @@ impl World {
         // The deduplication table keeps two windows, so rotating it twice clears it.
         self.ports.dedup_table.rotate();
         self.ports.dedup_table.rotate();
-        self.ports.state().bound.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
+        self.ports.state().bound_sessions.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
     }
 
     /// Pauses all store writes from now on, so that none becomes durable.
@@ -426,7 +426,7 @@ impl Actor<'_> {
     /// If it does not match.
     #[track_caller]
     pub fn receives(&self, expected: &str) {
-        let received = self.with_bound(|bound| bound.inbox.pop_front());
+        let received = self.with_bound_session(|bound| bound.inbox.pop_front());
         assert_received(&self.name(), received, expected);
     }
 
@@ -439,7 +439,7 @@ impl Actor<'_> {
         let name = self.name();
         let mut remaining = expected.to_vec();
         for _ in expected {
-            let Some(stanza) = self.with_bound(|bound| bound.inbox.pop_front()) else {
+            let Some(stanza) = self.with_bound_session(|bound| bound.inbox.pop_front()) else {
                 panic!("{name} received nothing, expected one of:\n  {}", remaining.join("\n  "));
             };
             match remaining.iter().position(|expected| matches(&stanza, expected)) {
@@ -459,14 +459,14 @@ impl Actor<'_> {
     /// If it has one.
     #[track_caller]
     pub fn receives_nothing(&self) {
-        if let Some(stanza) = self.with_bound(|bound| bound.inbox.pop_front()) {
+        if let Some(stanza) = self.with_bound_session(|bound| bound.inbox.pop_front()) {
             panic!("{} received, unexpectedly:\n  {}", self.name(), format_stanza(&stanza));
         }
     }
 
     /// Takes the actor's next received stanza without checking it.
     pub fn takes(&self) -> Option<Envelope> {
-        let taken = self.with_bound(|bound| bound.inbox.pop_front());
+        let taken = self.with_bound_session(|bound| bound.inbox.pop_front());
         self.world.run_until_idle();
         taken
     }
@@ -479,8 +479,8 @@ impl Actor<'_> {
 
     /// Ends the actor's stream, and treats its unchecked stanzas as undelivered.
     pub fn loses_connection(&self) {
-        let undelivered: Vec<_> = self.with_bound(|bound| bound.inbox.drain(..).map(Arc::new).collect());
-        let jid = self.with_bound(|bound| bound.session.jid.clone());
+        let undelivered: Vec<_> = self.with_bound_session(|bound| bound.inbox.drain(..).map(Arc::new).collect());
+        let jid = self.with_bound_session(|bound| bound.session.jid.clone());
         self.disconnects();
         self.world.with_account(&jid.to_bare(), |engine, account, ports| {
             for stanza in undelivered {
@@ -496,7 +496,7 @@ impl Actor<'_> {
     /// # Errors
     /// The store query failed.
     pub fn resend_stored(&self, entries: &[StoredId]) -> Result<(), StoreError> {
-        let account = self.with_bound(|bound| bound.session.jid.to_bare());
+        let account = self.with_bound_session(|bound| bound.session.jid.to_bare());
         self.world.with_account(&account, |engine, account, ports| {
             expect_ready(engine.send_again(account, self.key, entries, ports))
         })
@@ -504,23 +504,23 @@ impl Actor<'_> {
 
     /// The stream error with which the server ended the session.
     pub fn closed_with(&self) -> Option<StreamCondition> {
-        self.with_bound(|bound| bound.closed.as_ref().map(|error| error.condition))
+        self.with_bound_session(|bound| bound.close_error.as_ref().map(|error| error.condition))
     }
 
     /// The session as the cluster knows it; `None` when it has ended.
     pub fn session(&self) -> Option<Arc<Session>> {
         let state = self.world.ports.state();
-        state.bound.iter().find(|bound| bound.session.key == self.key).map(|bound| bound.session.clone())
+        state.bound_sessions.iter().find(|bound| bound.session.key == self.key).map(|bound| bound.session.clone())
     }
 
     fn name(&self) -> String {
-        self.with_bound(|bound| bound.session.jid.to_string())
+        self.with_bound_session(|bound| bound.session.jid.to_string())
     }
 
-    fn with_bound<T>(&self, inspect: impl FnOnce(&mut BoundSession) -> T) -> T {
+    fn with_bound_session<T>(&self, inspect: impl FnOnce(&mut BoundSession) -> T) -> T {
         let mut state = self.world.ports.state();
-        let State { bound, ended, .. } = &mut *state;
-        let bound = bound.iter_mut().chain(ended).find(|bound| bound.session.key == self.key);
+        let State { bound_sessions, ended_sessions, .. } = &mut *state;
+        let bound = bound_sessions.iter_mut().chain(ended_sessions).find(|bound| bound.session.key == self.key);
         inspect(bound.expect("the session was bound in this world"))
     }
 }

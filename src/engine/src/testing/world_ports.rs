@@ -36,7 +36,7 @@ pub(super) struct BoundSession {
     pub(super) high_water_marks: BTreeMap<BareJid, u64>,
     pub(super) session: Arc<Session>,
     pub(super) inbox: VecDeque<Envelope>,
-    pub(super) closed: Option<StreamError>,
+    pub(super) close_error: Option<StreamError>,
 }
 
 /// A pending event.
@@ -53,8 +53,8 @@ pub(super) struct State {
     pub(super) counts: BTreeMap<String, u64>,
     pub(super) activities: BTreeMap<SessionKey, Activity>,
     pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
-    pub(super) bound: Vec<BoundSession>,
-    pub(super) ended: Vec<BoundSession>,
+    pub(super) bound_sessions: Vec<BoundSession>,
+    pub(super) ended_sessions: Vec<BoundSession>,
     pub(super) events: VecDeque<Event>,
     /// Each entity's records, by name.
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
@@ -76,7 +76,7 @@ pub(super) struct State {
     /// Whether new entries get opaque archive ids.
     pub(super) opaque_ids: bool,
     /// The accounts whose offline flush waits for their sessions to have capacity.
-    pub(super) flushing: BTreeSet<BareJid>,
+    pub(super) flushing_accounts: BTreeSet<BareJid>,
 }
 
 impl State {
@@ -85,18 +85,18 @@ impl State {
         let has_capacity = |account: &&BareJid| {
             let is_recipient =
                 |it: &&BoundSession| it.session.jid.bare_str() == account.as_str() && it.session.accepts_messages();
-            self.bound.iter().filter(is_recipient).all(|recipient| recipient.inbox.is_empty())
+            self.bound_sessions.iter().filter(is_recipient).all(|recipient| recipient.inbox.is_empty())
         };
-        let account = self.flushing.iter().find(has_capacity)?.clone();
-        self.flushing.take(&account)
+        let account = self.flushing_accounts.iter().find(has_capacity)?.clone();
+        self.flushing_accounts.take(&account)
     }
 
     pub(super) fn end(&mut self, key: SessionKey, error: Option<StreamError>) {
-        let Some(at) = self.bound.iter().position(|it| it.session.key == key) else { return };
-        let mut bound = self.bound.remove(at);
-        bound.closed = error;
+        let Some(at) = self.bound_sessions.iter().position(|it| it.session.key == key) else { return };
+        let mut bound = self.bound_sessions.remove(at);
+        bound.close_error = error;
         self.events.push_back(Event::Ended(bound.session.clone()));
-        self.ended.push(bound);
+        self.ended_sessions.push(bound);
     }
 }
 
@@ -155,7 +155,7 @@ impl ClockPorts for WorldPorts {
 impl SessionPorts for WorldPorts {
     fn sessions(&self, account: &BareJid) -> Sessions {
         let of_account = |bound: &&BoundSession| bound.session.jid.bare_str() == account.as_str();
-        self.state().bound.iter().filter(of_account).map(|bound| bound.session.clone()).collect()
+        self.state().bound_sessions.iter().filter(of_account).map(|bound| bound.session.clone()).collect()
     }
 
     fn activity(&self, session: SessionKey) -> Activity {
@@ -165,7 +165,7 @@ impl SessionPorts for WorldPorts {
     fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>> {
         let state = self.state();
         state
-            .bound
+            .bound_sessions
             .iter()
             .filter(|it| it.session.key == session)
             .flat_map(|it| it.inbox.iter().cloned().map(Arc::new))
@@ -186,7 +186,7 @@ impl SessionPorts for WorldPorts {
         if state.cannot_commit {
             return Err(OutcomeUnknown);
         }
-        let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == key) else { return Ok(None) };
+        let Some(bound) = state.bound_sessions.iter_mut().find(|it| it.session.key == key) else { return Ok(None) };
         Arc::make_mut(&mut bound.session).apply(change);
         Ok(Some(bound.session.clone()))
     }
@@ -194,7 +194,7 @@ impl SessionPorts for WorldPorts {
     fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
         let mut state = self.state();
         for target in targets {
-            let Some(bound) = state.bound.iter_mut().find(|it| it.session.key == *target) else { continue };
+            let Some(bound) = state.bound_sessions.iter_mut().find(|it| it.session.key == *target) else { continue };
             assert_eq!(bound.session.jid.bare_str(), account.as_str(), "delivered to another account's session");
             let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
             if stanza.account_stored_id() == 0 && stanza.stored_id() > 0 {
@@ -311,7 +311,7 @@ impl OfflinePorts for WorldPorts {
     fn has_capacity(&self, recipients: &[SessionKey]) -> bool {
         let state = self.state();
         !state.has_slow_clients
-            || state.bound.iter().all(|it| !recipients.contains(&it.session.key) || it.inbox.is_empty())
+            || state.bound_sessions.iter().all(|it| !recipients.contains(&it.session.key) || it.inbox.is_empty())
     }
 
     async fn have_taken(&self, _recipients: &[SessionKey], _recipients_by_message: &[Vec<SessionKey>]) -> bool {
@@ -319,7 +319,7 @@ impl OfflinePorts for WorldPorts {
     }
 
     fn flush_offline_later(&self, account: &BareJid, _: Vec<Vec<SessionKey>>) {
-        self.state().flushing.insert(account.clone());
+        self.state().flushing_accounts.insert(account.clone());
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::api::deployment::Deployment;
 use crate::api::hooks::Context;
-use crate::data::access::{ANONYMOUS, Access, Denial, Generation};
+use crate::data::access::{ANONYMOUS_PROVIDER, Access, Denial, Generation};
 use crate::data::ports::Ports;
 use crate::data::store::StoreError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -28,7 +28,7 @@ impl Context<'_> {
 
     /// Caches the credential generation of a login that was just accepted, so that the login's response and the later bind need no query.
     pub(super) fn cache_accepted_login(&self, generation: Generation) {
-        self.logins.record_accepted(self.logins.change_count(), self.ports.fence(), &self.account.jid, generation);
+        self.logins.record_accepted_login(self.logins.change_count(), self.ports.fence(), &self.account.jid, generation);
     }
 
     /// Drops the cached access and login data. Call it whenever the account's access may have changed.
@@ -62,7 +62,7 @@ pub(crate) async fn check_bind(
 ) -> Result<(), StanzaError> {
     check_stream(deployment, &context.account.jid, stream_generation, context.ports).await?;
     // Guests have no devices.
-    if device.is_empty() || context.login_policy().has(ANONYMOUS) {
+    if device.is_empty() || context.login_policy().has(ANONYMOUS_PROVIDER) {
         return Ok(());
     }
     let is_known = context.devices().await.map_err(store_unavailable_error)?.iter().any(|known| known.id == device);

@@ -109,7 +109,7 @@ async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
     let describe = |device: &crate::rfc6121::accounts::devices::Device| {
         let is_connected = sessions.iter().any(|session| SessionLogin::of(session).device == device.id);
         device
-            .describe(NAMESPACE)
+            .to_summary_element(NAMESPACE)
             .with("connected", is_connected.to_string())
             .with("token", device.has_token(context.now()).to_string())
     };

@@ -12,7 +12,7 @@ use super::verification::Verified;
 use super::{devices, internal, lifecycle, ownership, provisioning};
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{AccountError, Context};
-use crate::data::access::{ANONYMOUS, Denial, INTERNAL};
+use crate::data::access::{ANONYMOUS_PROVIDER, Denial, INTERNAL};
 use crate::data::identity::{Identity, Lookup};
 use crate::data::passwords::HASHES;
 use crate::data::provider::Outcome;
@@ -65,10 +65,10 @@ async fn try_admit(
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
     if is_internal && access.owner().is_none() {
-        ownership::mark_internal(context).await?;
+        ownership::mark_internally_owned(context).await?;
     }
     let provider = identity.as_ref().map_or(INTERNAL, |identity| identity.provider.as_str());
-    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS) {
+    if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS_PROVIDER) {
         grant.token = devices::record_login(context, agent, provider, attempt.token_request, access.generation).await?;
     }
     context.cache_accepted_login(access.generation);

@@ -118,7 +118,7 @@ impl Device {
     }
 
     /// The device as an XML element, without its tokens.
-    pub(crate) fn describe(&self, namespace: &str) -> Element {
+    pub(crate) fn to_summary_element(&self, namespace: &str) -> Element {
         let names =
             [("id", &self.id), ("software", &self.software), ("name", &self.name), ("provider", &self.provider)];
         let device =
@@ -135,7 +135,7 @@ impl Device {
                 .with("count", it.replay_count.to_string())
                 .with_optional("generation", it.generation.map(|it| it.0.to_string()))
         };
-        self.describe("").with_children(self.tokens.iter().map(token))
+        self.to_summary_element("").with_children(self.tokens.iter().map(token))
     }
 }
 

@@ -40,7 +40,7 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
         let mut served_holders = BTreeSet::new();
         for Grant { holder, value } in &grants {
             match value {
-                Some((key, value)) if is_ban(context.deployment.owner_hooks(holder.domain()), key, value) => {}
+                Some((key, value)) if is_ban(context.deployment.owning_host_hooks(holder.domain()), key, value) => {}
                 _ if context.routes.is_local(holder.domain()) => drop(served_holders.insert(holder)),
                 _ => revoke_in_store(context, holder, value.as_ref().map(|(key, _)| key)).await?,
             }

@@ -18,7 +18,7 @@ use crate::data::secrets::{deployment_secret, hmac, run_blocking};
 use crate::data::store::{StoreError, Verifier};
 
 /// The preferred verifier for a PLAIN password.
-const PLAIN_HASH: Hash = Hash::Sha256;
+const SASL_PLAIN_HASH: Hash = Hash::Sha256;
 
 /// Answers one SASL step. On success, also returns the account's credential generation.
 pub(crate) async fn answer(
@@ -35,7 +35,7 @@ pub(crate) async fn answer(
         (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
     generation.inspect(|generation| {
-        deployment.logins.record_accepted(cache_change_count, ports.fence(), &account, *generation)
+        deployment.logins.record_accepted_login(cache_change_count, ports.fence(), &account, *generation)
     });
     (answer, generation)
 }
@@ -128,7 +128,7 @@ async fn find_plain_verifier(
     account: &BareJid,
     ports: &dyn Ports,
 ) -> Result<(Hash, LoginVerifier), StoreError> {
-    let mut best = (PLAIN_HASH, find_verifier(deployment, account, PLAIN_HASH, ports).await?);
+    let mut best = (SASL_PLAIN_HASH, find_verifier(deployment, account, SASL_PLAIN_HASH, ports).await?);
     if has_partial_verifiers(deployment, account) {
         for hash in [Hash::Sha512, Hash::Sha1] {
             let found = find_verifier(deployment, account, hash, ports).await?;
@@ -194,7 +194,7 @@ mod tests {
         BareJid::parse(text).expect("a JID")
     }
 
-    fn salt(world: &World, account: &str, hash: Hash) -> (Vec<u8>, u32) {
+    fn salt_and_iterations(world: &World, account: &str, hash: Hash) -> (Vec<u8>, u32) {
         match world.authenticate(Question::Salt { account: jid(account), hash }) {
             Answer::Salt { salt, iterations } => (salt, iterations),
             other => panic!("no salt: {other:?}"),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     fn log_in_by_scram(world: &World, account: &str, password: &str, hash: Hash) -> Answer {
-        let (salt, iterations) = salt(world, account, hash);
+        let (salt, iterations) = salt_and_iterations(world, account, hash);
         let salted = scram::salted_password(hash, &Secret::from(password), &salt, iterations);
         let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
         let proof = Secret::new(scram::client_proof(hash, &salted, &auth_message));
@@ -259,13 +259,13 @@ mod tests {
         let mut salts = Vec::new();
         for unknown in ["nobody@example.com", "nobody@example.net", "juliet@nowhere.example"] {
             for hash in HASHES {
-                let (decoy, iterations) = salt(&world, unknown, hash);
+                let (decoy, iterations) = salt_and_iterations(&world, unknown, hash);
                 assert_eq!(
                     (decoy.clone(), iterations),
-                    salt(&world, unknown, hash),
+                    salt_and_iterations(&world, unknown, hash),
                     "the decoy salt is the same on every attempt"
                 );
-                let (genuine, genuine_iterations) = salt(&world, known, hash);
+                let (genuine, genuine_iterations) = salt_and_iterations(&world, known, hash);
                 assert_eq!((decoy.len(), iterations), (genuine.len(), genuine_iterations));
                 salts.push(decoy);
                 assert!(is_denied(&log_in_by_scram(&world, unknown, "pencil", hash)));
@@ -294,7 +294,7 @@ mod tests {
         assert!(!is_denied(&log_in_by_scram(&world, juliet, "pencil", Hash::Sha1)));
         assert_eq!(world.store().take_calls(), ["verifier"]);
 
-        let (salt, iterations) = salt(&world, juliet, Hash::Sha1);
+        let (salt, iterations) = salt_and_iterations(&world, juliet, Hash::Sha1);
         let password = AdminCommand::SetPassword { password: Secret::from("crayon") };
         world.administer(juliet, password).expect("the password is changed");
         let salted = scram::salted_password(Hash::Sha1, &Secret::from("pencil"), &salt, iterations);

@@ -24,7 +24,7 @@ pub(crate) const SALT_BYTES: usize = 16;
 
 pub(crate) async fn create(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let credentials = derive_credentials(context, password).await?;
-    create_with(context, &credentials).await
+    create_with_credentials(context, &credentials).await
 }
 
 /// Creates a self-registered account. A name that has privileges in the configuration counts as taken.
@@ -38,10 +38,10 @@ pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Re
 
 /// Creates the account of an external provider's user.
 pub(crate) async fn create_without_password(context: &mut Context<'_>) -> Result<(), AccountError> {
-    create_with(context, &Credentials { verifiers: BTreeMap::new() }).await
+    create_with_credentials(context, &Credentials { verifiers: BTreeMap::new() }).await
 }
 
-async fn create_with(context: &mut Context<'_>, credentials: &Credentials) -> Result<(), AccountError> {
+async fn create_with_credentials(context: &mut Context<'_>, credentials: &Credentials) -> Result<(), AccountError> {
     if context.account.jid.local().is_none() {
         return Err(AccountError::Exists); // the address of the server itself
     }
@@ -100,8 +100,8 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     if let Err(error) = notify_services(context).await {
         tracing::warn!(account = %context.account.jid, %error, "could not revoke a removed account's affiliations; will retry");
     }
-    end_other_sessions(context, removed_error).await;
-    context.close_error = Some(removed_error());
+    end_other_sessions(context, account_removed_error).await;
+    context.close_error = Some(account_removed_error());
     Ok(())
 }
 
@@ -114,7 +114,7 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
     // A router that runs an older release may have created a new account with this name.
     let is_name_unused = !context.account.exists(ports).await?;
     if is_name_unused {
-        end_other_sessions(context, removed_error).await;
+        end_other_sessions(context, account_removed_error).await;
     }
     notify_services(context).await?;
     if is_name_unused {
@@ -130,7 +130,7 @@ async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
     Ok(())
 }
 
-fn removed_error() -> StreamError {
+fn account_removed_error() -> StreamError {
     StreamError::new(StreamCondition::NotAuthorized).with_text("the account has been removed")
 }
 

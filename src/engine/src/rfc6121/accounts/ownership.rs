@@ -7,7 +7,7 @@ use vesta_xmpp::Secret;
 use super::revocation::Cause;
 use super::{lifecycle, revocation};
 use crate::api::hooks::{AccountError, Context};
-use crate::data::access::{Access, CERTIFICATE, INTERNAL};
+use crate::data::access::{Access, CERTIFICATE_PROVIDER, INTERNAL};
 use crate::data::identity::{Identity, identity_key};
 use crate::data::provider::Policy;
 use crate::data::store::{AccessChange, Change, Credentials};
@@ -54,7 +54,7 @@ pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: Owner
     // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows the password.
     let may_share = is_sso && policy.precedes(INTERNAL, provider) && !claim_context.offers_registration;
     match owner {
-        _ if provider == CERTIFICATE => ClaimDecision::Open,
+        _ if provider == CERTIFICATE_PROVIDER => ClaimDecision::Open,
         // Earlier releases kept the password of an account that they linked.
         Some(owner) if owner == provider && access.has_password => ClaimDecision::TakeOver,
         Some(owner) if owner == provider => ClaimDecision::Open,
@@ -74,14 +74,14 @@ pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: Owner
 
 /// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's details when it first
 /// authenticates the user.
-fn empty_link(context: &Context<'_>, provider: &str) -> Change {
+fn empty_link_change(context: &Context<'_>, provider: &str) -> Change {
     let value = Identity::new(provider, context.account.jid.clone()).record();
     Change::DataPut { key: identity_key(provider), value }
 }
 
 /// Records that the account is an internal one, so that no provider takes it over later.
-pub(super) async fn mark_internal(context: &mut Context<'_>) -> Result<(), AccountError> {
-    let written = context.write(vec![empty_link(context, INTERNAL)]).await;
+pub(super) async fn mark_internally_owned(context: &mut Context<'_>) -> Result<(), AccountError> {
+    let written = context.write(vec![empty_link_change(context, INTERNAL)]).await;
     context.invalidate_access();
     written?;
     context.reload_access().await?;
@@ -89,7 +89,7 @@ pub(super) async fn mark_internal(context: &mut Context<'_>) -> Result<(), Accou
 }
 
 /// Replaces the account's provider links with `link`, replaces its verifiers, and revokes all derived credentials.
-async fn transfer(
+async fn transfer_ownership(
     context: &mut Context<'_>,
     access: &Access,
     link: Change,
@@ -106,9 +106,9 @@ async fn transfer(
 pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provider: &str) -> Result<(), AccountError> {
     let link = match access.link(provider) {
         Some(link) => Change::DataPut { key: identity_key(provider), value: link.clone() },
-        None => empty_link(context, provider),
+        None => empty_link_change(context, provider),
     };
-    transfer(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into())).await?;
+    transfer_ownership(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into())).await?;
     tracing::info!(account = %context.account.jid, provider, "a provider took over an account and revoked its earlier credentials");
     context.count("login", "account_taken_over", 1);
     Ok(())
@@ -124,6 +124,6 @@ pub(crate) async fn set_owner(
         Some(password) => lifecycle::derive_credentials(context, password).await?,
         None => Credentials { verifiers: BTreeMap::new() },
     };
-    let (access, link) = (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link(context, provider));
-    transfer(context, &access, link, credentials, None).await
+    let (access, link) = (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link_change(context, provider));
+    transfer_ownership(context, &access, link, credentials, None).await
 }

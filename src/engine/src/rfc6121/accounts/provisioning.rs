@@ -34,7 +34,7 @@ async fn claim_account(
     match ownership::decide_claim(provider, &access, OwnershipContext::from_context(context)) {
         ClaimDecision::Refuse(reason) => return Ok(Err(Refusal::ForeignAccount(reason))),
         ClaimDecision::Open => return Ok(Ok(access)),
-        ClaimDecision::Share => ownership::mark_internal(context).await?,
+        ClaimDecision::Share => ownership::mark_internally_owned(context).await?,
         ClaimDecision::TakeOver => ownership::take_over(context, &access, provider).await?,
     }
     Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
@@ -46,7 +46,7 @@ pub(crate) async fn provision(
     identity: &Identity,
     lookup: Option<&Lookup>,
 ) -> Result<Result<(), Refusal>, AccountError> {
-    let (access, provider, new_link) = (context.reload_access().await?, &identity.provider, identity.record_element());
+    let (access, provider, new_link) = (context.reload_access().await?, &identity.provider, identity.to_stored_element());
     if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
         return Ok(Err(Refusal::Disabled));
     }
@@ -71,7 +71,7 @@ pub(crate) async fn provision(
     if !identity.profile.is_empty() && (old_link.is_none() || differs("profile")) {
         fill_vcard(context, &identity.profile).await?;
     }
-    let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).record_element());
+    let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).to_stored_element());
     if differs("password") && !was_empty_link {
         revocation::raise_generation(context, Cause::Password, AccessChange::default()).await?;
     }
@@ -94,7 +94,7 @@ pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result
         Ok(access) => stored_link(&access, provider)?,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).record_element());
+    let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).to_stored_element());
     revocation::raise_generation(context, Cause::Disabled, AccessChange::default()).await?;
     save_link(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }

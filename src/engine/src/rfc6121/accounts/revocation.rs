@@ -64,7 +64,7 @@ pub(crate) async fn raise_generation(
     change: AccessChange,
 ) -> Result<(), AccountError> {
     let ports = context.ports;
-    context.account.record_keys(&change.values);
+    context.account.record_added_keys(&change.values);
     let raised =
         ports.yield_if_fenced(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
     // Invalidate the cache even after an error, because the write may have committed.

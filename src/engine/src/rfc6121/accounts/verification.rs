@@ -6,7 +6,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 use super::internal;
 use crate::api::deployment::Deployment;
-use crate::data::access::{ANONYMOUS, CERTIFICATE, Generation, INTERNAL};
+use crate::data::access::{ANONYMOUS_PROVIDER, CERTIFICATE_PROVIDER, Generation, INTERNAL};
 use crate::data::identity::{Identity, Lookup};
 use crate::data::ports::Ports;
 use crate::data::provider::{Outcome, Policy};
@@ -63,8 +63,8 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
             (answer, _) => return Verification::Decided(Verdict::from_answer(account, answer)),
         },
         Credential::Bearer(token) => policy.check_token(&token).await,
-        Credential::Certificate => accept_if_enabled(CERTIFICATE),
-        Credential::Anonymous => accept_if_enabled(ANONYMOUS),
+        Credential::Certificate => accept_if_enabled(CERTIFICATE_PROVIDER),
+        Credential::Anonymous => accept_if_enabled(ANONYMOUS_PROVIDER),
         // FAST tokens and SCRAM upgrades are checked in the second step.
         Credential::Token(_) | Credential::Upgrade { .. } => return Verification::Pending(verified),
     };

@@ -13,7 +13,7 @@ use crate::data::session::{DIRECTED_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
 /// The maximum total size of one session's directed presence recipients. The list is replicated through Raft.
-const ADDRESS_BYTES_MAX: usize = 128 << 10;
+const RECIPIENT_JIDS_BYTES_MAX: usize = 128 << 10;
 
 /// Sends available presence to one entity.
 pub(super) async fn send_available(
@@ -24,7 +24,7 @@ pub(super) async fn send_available(
 ) -> Result<(), StanzaError> {
     if must_record_recipient(context, session, to).await {
         let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
-        if session.directed.len() >= DIRECTED_MAX || bytes > ADDRESS_BYTES_MAX {
+        if session.directed.len() >= DIRECTED_MAX || bytes > RECIPIENT_JIDS_BYTES_MAX {
             return Err(
                 StanzaError::new(Condition::PolicyViolation).with_text("too many entities with directed presence")
             );

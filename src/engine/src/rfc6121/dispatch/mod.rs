@@ -1,6 +1,6 @@
 //! Dispatches a stanza to the logic for its kind, following RFC 6121 §8 and RFC 6120 §10.
 //!
-//! A stanza passes through the engine twice: [`outbound`] in its sender's account, and [`inbound`] in its recipient's. It is routed in
+//! A stanza passes through the engine twice: [`handle_outbound`] in its sender's account, and [`handle_inbound`] in its recipient's. It is routed in
 //! between, unless it is addressed to the sender's own account or server. [`continue_after_write`] resumes processing after a store write.
 //!
 //! | file | subject |
@@ -31,12 +31,12 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
 /// Dispatches a stanza from a session's client.
-pub(crate) async fn outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
+pub(crate) async fn handle_outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
     if !filter::passes(context, Direction::Outbound, &stanza).await {
         return;
     }
     match stanza.kind {
-        StanzaType::Message(_) => message::outbound(context, stanza).await,
+        StanzaType::Message(_) => message::handle_outbound(context, stanza).await,
         StanzaType::Presence(_) => outbound_presence::handle(context, session, stanza).await,
         StanzaType::Iq(_) => forward(context, stanza).await,
     }
@@ -47,7 +47,7 @@ impl Context<'_> {
     pub async fn send_as_owner(&mut self, message: Envelope) {
         let message = Arc::new(message);
         if filter::passes(self, Direction::Outbound, &message).await {
-            message::outbound(self, message).await;
+            message::handle_outbound(self, message).await;
         }
     }
 }
@@ -64,7 +64,7 @@ pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 }
 
 /// Dispatches a stanza that is addressed to the account, or to a virtual host itself.
-pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let Some(stanza) = size::enforce_limit(context, stanza) else { return };
     if context.account.jid.local().is_none() {
         handle_for_server(context, &stanza).await;
@@ -76,7 +76,7 @@ pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
 /// Handles a stanza for the account. The stanza is queued behind its sender's messages that are still being stored (P3).
 async fn handle_for_account(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match stanza.kind {
-        StanzaType::Message(_) => message::inbound(context, stanza).await,
+        StanzaType::Message(_) => message::handle_inbound(context, stanza).await,
         StanzaType::Iq(IqType::Result) if receive_signal(context, &stanza).await => {}
         _ if is_intercepted(context, &stanza).await => {}
         _ if context.account.timers.is_awaited_response(&stanza) => {
@@ -105,8 +105,8 @@ async fn apply_delivery_rules(context: &mut Context<'_>, stanza: Arc<Envelope>) 
             directed::remove_recipient_on_error(context, &stanza, &targets).await;
             deliver(context, &targets, stanza);
         }
-        DeliveryAction::Answer => iq::answer(context, &stanza, scope(context, &stanza)).await,
-        DeliveryAction::Subscription => Box::pin(subscribing::inbound(context, &stanza)).await,
+        DeliveryAction::Answer => iq::answer(context, &stanza, iq_scope(context, &stanza)).await,
+        DeliveryAction::Subscription => Box::pin(subscribing::handle_inbound(context, &stanza)).await,
         DeliveryAction::Probe => presence::probe(context, &stanza, &sessions).await,
         DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         DeliveryAction::StoreOffline | DeliveryAction::AsBare | DeliveryAction::Ignore => {}
@@ -192,12 +192,12 @@ async fn handle_for_server(context: &mut Context<'_>, stanza: &Envelope) {
 }
 
 /// Reroutes or bounces a stanza whose session ended without receiving it.
-pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
+pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.from.is_none() {
         return; // A server push, such as a roster push. The next session fetches the current state itself.
     }
     match stanza.kind {
-        StanzaType::Message(_) => message::undelivered(context, stanza, is_last_copy).await,
+        StanzaType::Message(_) => message::handle_undelivered(context, stanza, is_last_copy).await,
         StanzaType::Iq(_) => match match_address(&stanza, &context.sessions()) {
             (AddressMatch::Match, targets) => deliver(context, &targets, stanza),
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
@@ -207,7 +207,7 @@ pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>
     }
 }
 
-fn scope(context: &Context<'_>, stanza: &Envelope) -> Scope {
+fn iq_scope(context: &Context<'_>, stanza: &Envelope) -> Scope {
     match &stanza.from {
         Some(from) if from.bare_str() == context.account.jid.as_str() => Scope::OwnAccount,
         _ => Scope::OtherAccount,

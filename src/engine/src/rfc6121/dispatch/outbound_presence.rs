@@ -42,7 +42,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
         (
             PresenceType::Subscribe | PresenceType::Subscribed | PresenceType::Unsubscribe | PresenceType::Unsubscribed,
             Some(to),
-        ) => subscribing::outbound(context, to, &stanza).await,
+        ) => subscribing::handle_outbound(context, to, &stanza).await,
         // An account is implicitly subscribed to itself (§4.2.2), so the stanza needs no action or reply.
         (_, None) => Ok(()),
     };

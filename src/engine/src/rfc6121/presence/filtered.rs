@@ -14,7 +14,7 @@ use crate::rfc6121::routing::deliver;
 
 /// Updates presence after a filter change. A newly blocked peer and the account get unavailable presence from each other. A newly unblocked
 /// peer and the account exchange their current presence.
-fn reconcile(context: &Context<'_>, before: &RuleSet) {
+fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     let (account, sessions) = (&*context.account, available_sessions(context));
     let change = |direction, stanza: &Envelope| {
         (before.allows(&account.jid, direction, stanza), account.rules_allow(direction, stanza))
@@ -65,7 +65,7 @@ impl Context<'_> {
         routing::filter::load(self).await?;
         self.account.roster(self.ports).await?;
         groups::load(self).await?;
-        reconcile(self, &before);
+        send_visibility_changes(self, &before);
         Ok(())
     }
 }

@@ -17,7 +17,7 @@ use vesta_xmpp::{Element, Envelope, Flags, StanzaError, ns};
 /// The maximum length of an item's name or a group name, in bytes.
 const NAME_BYTES_MAX: usize = 1023;
 /// The maximum number of groups per item.
-const GROUPS_MAX: usize = 100;
+const GROUPS_PER_ITEM_MAX: usize = 100;
 /// The size budget per item, for its address, name and groups. It is an average over a full roster.
 const AVERAGE_ITEM_BYTES: usize = 512;
 
@@ -38,7 +38,7 @@ impl IqHandler for RosterHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let query = Query::parse(&request.payload()?)?;
         if !request.is_set() {
-            return get(context, query).await;
+            return handle_get(context, query).await;
         }
         // §2.3.3: a roster set contains exactly one item.
         let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
@@ -47,14 +47,14 @@ impl IqHandler for RosterHandler {
             );
         };
         match item.subscription {
-            Subscription::Remove => remove(context, item, request.stanza).await,
-            _ => set(context, item, request.stanza).await,
+            Subscription::Remove => remove_item(context, item, request.stanza).await,
+            _ => handle_set(context, item, request.stanza).await,
         }
     }
 }
 
 /// Returns the roster, or an empty result if the client has the current version (§2.2, §2.6.2).
-async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
+async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     let ports = context.ports;
     let groups = groups::current(context).await?;
     let version = groups.version(context.account.roster(ports).await?.version);
@@ -77,7 +77,7 @@ async fn get(context: &mut Context<'_>, query: Query) -> IqAnswer {
 }
 
 /// Adds an item, or updates its name and groups (§2.3, §2.4).
-async fn set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
+async fn handle_set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
     validate_item(context, &requested)?;
     let mut item = context.account.roster(context.ports).await?.item(&requested.jid);
     check_roster_capacity(context, &item).await?;
@@ -119,7 +119,7 @@ fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaEr
     if requested.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
         return refused("the name is too long");
     }
-    if requested.groups.len() > GROUPS_MAX {
+    if requested.groups.len() > GROUPS_PER_ITEM_MAX {
         return refused("too many groups");
     }
     if requested.groups.iter().any(|group| group.is_empty() || group.len() > NAME_BYTES_MAX) {
@@ -129,7 +129,7 @@ fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaEr
 }
 
 /// Removes an item and cancels its subscriptions (§2.5).
-async fn remove(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
+async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
     let is_shared = groups::current(context).await?.contains(&requested.jid);
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&requested.jid).filter(|item| item.listed).cloned() else {

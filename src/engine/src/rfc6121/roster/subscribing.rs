@@ -51,7 +51,7 @@ impl Request {
 }
 
 /// Handles a subscription stanza from the user's client to a contact (§3.1.2, §3.1.5, §3.2.2, §3.3.2, §3.4.2).
-pub(crate) async fn outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
+pub(crate) async fn handle_outbound(context: &mut Context<'_>, to: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(request) = Request::from_stanza_type(stanza.kind) else { return Ok(()) };
     let contact = to.to_bare();
     match destination(context, Some(&contact)) {
@@ -100,7 +100,7 @@ fn item_after_outbound(before: &RosterItem, request: Request, forward: Forward, 
 }
 
 /// Handles a subscription stanza from a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
-pub(crate) async fn inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
+pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     let (Some(request), Some(contact)) = (Request::from_stanza_type(stanza.kind), stanza.from_bare()) else { return };
     if contact == context.account.jid {
         return;
@@ -276,6 +276,6 @@ impl Context<'_> {
         let mut stanza = Envelope::new(StanzaType::Presence(kind));
         stanza.payload =
             child.inspect(|child| stanza.append(child)).map(|child| Name::new(child.namespace(), child.name()));
-        outbound(self, to, &stanza).await
+        handle_outbound(self, to, &stanza).await
     }
 }

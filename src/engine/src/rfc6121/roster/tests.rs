@@ -10,19 +10,19 @@ const ROMEO: &str = "romeo@example.net";
 const JULIET: &str = "juliet@example.com";
 const ROSTER_GET: &str = "<iq type='get' id='get'><query xmlns='jabber:iq:roster'/></iq>";
 
-fn result(id: &str) -> String {
+fn iq_result(id: &str) -> String {
     format!("<iq type='result' id='{id}'/>")
 }
 
-fn set(item: &str) -> String {
+fn roster_set(item: &str) -> String {
     format!("<iq type='set' id='set'><query xmlns='jabber:iq:roster'>{item}</query></iq>")
 }
 
-fn push(item: &str) -> String {
+fn roster_push(item: &str) -> String {
     format!("<iq type='set' id='*'><query xmlns='jabber:iq:roster' ver='*'>{item}</query></iq>")
 }
 
-fn roster(items: &str) -> String {
+fn roster_result(items: &str) -> String {
     format!("<iq type='result' id='get'><query xmlns='jabber:iq:roster'>{items}</query></iq>")
 }
 
@@ -53,23 +53,23 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     let field = world.connect("romeo@example.net/field");
     let not_interested = world.connect("romeo@example.net/cell");
     field.sends(ROSTER_GET);
-    field.receives(&roster(""));
+    field.receives(&roster_result(""));
 
-    orchard.sends(&set("<item jid='juliet@example.com' name='Juliet'><group>Friends</group></item>"));
+    orchard.sends(&roster_set("<item jid='juliet@example.com' name='Juliet'><group>Friends</group></item>"));
     let item = "<item jid='juliet@example.com' name='Juliet' subscription='none'><group>Friends</group></item>";
-    orchard.receives(&push(item));
-    orchard.receives(&result("set"));
-    field.receives(&push(item));
+    orchard.receives(&roster_push(item));
+    orchard.receives(&iq_result("set"));
+    field.receives(&roster_push(item));
     not_interested.receives_nothing();
 
-    field.sends(&set("<item jid='juliet@example.com'><group>Verona</group><group>Love</group></item>"));
+    field.sends(&roster_set("<item jid='juliet@example.com'><group>Verona</group><group>Love</group></item>"));
     let item = "<item jid='juliet@example.com' subscription='none'><group>Verona</group><group>Love</group></item>";
-    orchard.receives(&push(item));
-    field.receives(&push(item));
-    field.receives(&result("set"));
+    orchard.receives(&roster_push(item));
+    field.receives(&roster_push(item));
+    field.receives(&iq_result("set"));
     field.sends("<iq type='result' id='some push'/>");
     not_interested.sends(ROSTER_GET);
-    not_interested.receives(&roster(item));
+    not_interested.receives(&roster_result(item));
     world.nobody_receives_anything();
 }
 
@@ -78,13 +78,13 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
 fn a_client_can_not_set_subscription_ask_or_approved() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
-    romeo.sends(&set("<item jid='juliet@example.com' subscription='both' ask='subscribe' approved='true'/>"));
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
-    romeo.receives(&result("set"));
+    romeo.sends(&roster_set("<item jid='juliet@example.com' subscription='both' ask='subscribe' approved='true'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
+    romeo.receives(&iq_result("set"));
     world.befriend(ROMEO, JULIET);
-    romeo.sends(&set("<item jid='juliet@example.com' subscription='none' name='J'/>"));
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='both' name='J'/>"));
-    romeo.receives(&result("set"));
+    romeo.sends(&roster_set("<item jid='juliet@example.com' subscription='none' name='J'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='both' name='J'/>"));
+    romeo.receives(&iq_result("set"));
     world.nobody_receives_anything();
 }
 
@@ -107,7 +107,7 @@ fn invalid_roster_set_is_refused() {
     let world = World::new(Vec::new());
     let romeo = world.online("romeo@example.net/orchard");
     for (item, kind, condition) in cases {
-        romeo.sends(&set(&item));
+        romeo.sends(&roster_set(&item));
         romeo.receives(&set_error(&item, kind, condition));
     }
     assert_eq!(stored_roster(&world, ROMEO), []);
@@ -124,20 +124,20 @@ fn roster_version_increases_with_each_visible_change() {
     };
     get("");
     romeo.receives("<iq type='result' id='get'><query xmlns='jabber:iq:roster' ver='0'/></iq>");
-    romeo.sends(&set("<item jid='juliet@example.com'/>"));
+    romeo.sends(&roster_set("<item jid='juliet@example.com'/>"));
     let item = "<item jid='juliet@example.com' subscription='none'/>";
-    romeo.receives(&push(item).replace("ver='*'", "ver='1'"));
-    romeo.receives(&result("set"));
+    romeo.receives(&roster_push(item).replace("ver='*'", "ver='1'"));
+    romeo.receives(&iq_result("set"));
     get("0");
-    romeo.receives(&roster(item).replace("roster'>", "roster' ver='1'>"));
+    romeo.receives(&roster_result(item).replace("roster'>", "roster' ver='1'>"));
     get("1");
-    romeo.receives(&result("get"));
+    romeo.receives(&iq_result("get"));
 
     // A pending inbound request is not visible in Romeo's roster, so the version does not change.
     world.online("nurse@example.com/hall").sends("<presence type='subscribe' to='romeo@example.net'/>");
     romeo.receives("<presence type='subscribe' from='nurse@example.com' to='romeo@example.net'/>");
     get("1");
-    romeo.receives(&result("get"));
+    romeo.receives(&iq_result("get"));
     romeo.receives_nothing();
 }
 
@@ -148,24 +148,24 @@ fn subscription_is_requested_and_approved() {
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
 
     romeo.sends("<presence type='subscribe' to='juliet@example.com/balcony' id='s'><status>O</status></presence>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     juliet.receives("<presence type='subscribe' from='romeo@example.net' to='juliet@example.com' id='s'><status>O</status></presence>");
     world.nobody_receives_anything();
 
     juliet.sends("<presence type='subscribed' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='from'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='from'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com' to='romeo@example.net'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='to'/>"));
     romeo.receives("<presence from='juliet@example.com/balcony' to='romeo@example.net'/>");
     world.nobody_receives_anything();
 
     juliet.sends("<presence type='subscribe' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='from' ask='subscribe'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='from' ask='subscribe'/>"));
     romeo.receives("<presence type='subscribe' from='juliet@example.com'/>");
     romeo.sends("<presence type='subscribed' to='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='both'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='both'/>"));
     juliet.receives("<presence type='subscribed' from='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='both'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='both'/>"));
     juliet.receives("<presence from='romeo@example.net/orchard'/>");
     world.nobody_receives_anything();
 }
@@ -177,7 +177,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     world.account(JULIET);
     let romeo = world.online("romeo@example.net/orchard");
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
 
     let request = "<presence type='subscribe' from='romeo@example.net' to='juliet@example.com'/>";
@@ -185,7 +185,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
         world.forget_caches();
         let juliet = world.connect("juliet@example.com/balcony");
         juliet.sends(ROSTER_GET);
-        juliet.receives(&roster(""));
+        juliet.receives(&roster_result(""));
         juliet.sends("<presence/>");
         juliet.receives("<presence from='juliet@example.com/balcony'/>");
         juliet.receives(request);
@@ -196,7 +196,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     let juliet = world.online("juliet@example.com/balcony");
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
     assert_eq!(stored_roster(&world, JULIET), []);
     world.nobody_receives_anything();
 }
@@ -209,16 +209,16 @@ fn subscription_ends_by_unsubscribed_or_unsubscribe() {
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
 
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='to'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='to'/>"));
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='from'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='from'/>"));
     romeo.receives("<presence type='unavailable' from='juliet@example.com/balcony'/>");
     world.nobody_receives_anything();
 
     juliet.sends("<presence type='unsubscribe' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='none'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='none'/>"));
     romeo.receives("<presence type='unsubscribe' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
     juliet.receives("<presence type='unavailable' from='romeo@example.net/orchard'/>");
     world.nobody_receives_anything();
 }
@@ -229,13 +229,13 @@ fn removing_an_item_ends_both_subscriptions() {
     let world = World::new(Vec::new());
     world.befriend(ROMEO, JULIET);
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
-    romeo.sends(&set("<item jid='juliet@example.com' subscription='remove'/>"));
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='remove'/>"));
-    romeo.receives(&result("set"));
+    romeo.sends(&roster_set("<item jid='juliet@example.com' subscription='remove'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='remove'/>"));
+    romeo.receives(&iq_result("set"));
     juliet.receives("<presence type='unsubscribe' from='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='to'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='to'/>"));
     juliet.receives("<presence type='unsubscribed' from='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='none'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='none'/>"));
     juliet.receives("<presence type='unavailable' from='romeo@example.net/orchard'/>");
     romeo.receives("<presence type='unavailable' from='juliet@example.com/balcony'/>");
     assert_eq!(stored_roster(&world, ROMEO), []);
@@ -251,9 +251,9 @@ fn request_from_existing_subscriber_is_approved_automatically() {
     world.put_roster_item(JULIET, item);
     let (romeo, _) = connect_romeo_and_juliet(&world);
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='to'/>"));
     world.nobody_receives_anything();
 }
 
@@ -263,19 +263,19 @@ fn subscription_can_be_pre_approved_and_revoked() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
     juliet.sends("<presence type='subscribed' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='none' approved='true'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='none' approved='true'/>"));
     world.nobody_receives_anything();
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='none'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='none'/>"));
     world.nobody_receives_anything();
     juliet.sends("<presence type='subscribed' to='romeo@example.net'/>");
     world.forget_received();
 
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='from' approved='true'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='from' approved='true'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='to'/>"));
     romeo.receives("<presence from='juliet@example.com/balcony'/>");
     world.nobody_receives_anything();
 }
@@ -321,7 +321,7 @@ fn roster_is_unchanged_while_store_is_unavailable() {
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
     let before = stored_roster(&world, ROMEO);
     world.store().set_unavailable(true);
-    romeo.sends(&set("<item jid='juliet@example.com' subscription='remove'/>"));
+    romeo.sends(&roster_set("<item jid='juliet@example.com' subscription='remove'/>"));
     romeo.receives(&set_error("<item jid='juliet@example.com' subscription='remove'/>", "wait", "resource-constraint"));
     romeo.sends("<presence type='unsubscribe' to='juliet@example.com' id='p'/>");
     romeo.receives(
@@ -343,10 +343,10 @@ fn roster_items_and_pending_requests_are_limited() {
     world.remote_domain("capulet.example");
     let romeo = world.online("romeo@example.net/orchard");
     for contact in ["a@example.com", "b@example.com"] {
-        romeo.sends(&set(&format!("<item jid='{contact}'/>")));
+        romeo.sends(&roster_set(&format!("<item jid='{contact}'/>")));
     }
     world.forget_received();
-    romeo.sends(&set("<item jid='c@example.com'/>"));
+    romeo.sends(&roster_set("<item jid='c@example.com'/>"));
     romeo.receives(&set_error("<item jid='c@example.com'/>", "modify", "policy-violation"));
     romeo.sends("<presence type='subscribe' to='d@example.com' id='p'/>");
     romeo.receives(
@@ -377,19 +377,19 @@ fn new_leader_announces_subscription_change_stored_by_failed_leader() {
     let world = World::new(Vec::new());
     let (romeo, juliet) = connect_romeo_and_juliet(&world);
     send_across_leader_failure(&world, &romeo, "<presence type='subscribe' to='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     juliet.receives("<presence type='subscribe' from='romeo@example.net'/>");
 
     send_across_leader_failure(&world, &juliet, "<presence type='subscribed' to='romeo@example.net'/>");
-    juliet.receives(&push("<item jid='romeo@example.net' subscription='from'/>"));
+    juliet.receives(&roster_push("<item jid='romeo@example.net' subscription='from'/>"));
     romeo.receives("<presence type='subscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='to'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='to'/>"));
     romeo.receives("<presence from='juliet@example.com/balcony'/>");
 
     let removed = "<item jid='romeo@example.net' subscription='remove'/>";
-    send_across_leader_failure(&world, &juliet, &set(removed));
-    juliet.receives(&push(removed));
-    juliet.receives(&result("set"));
+    send_across_leader_failure(&world, &juliet, &roster_set(removed));
+    juliet.receives(&roster_push(removed));
+    juliet.receives(&iq_result("set"));
 }
 
 /// T31: a contact who was never subscribed must not learn the user's resources.
@@ -400,7 +400,7 @@ fn retransmitted_subscription_denial_reveals_no_resource() {
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
     send_across_leader_failure(&world, &juliet, "<presence type='unsubscribed' to='romeo@example.net'/>");
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
-    romeo.receives(&push("<item jid='juliet@example.com' subscription='none'/>"));
+    romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
     romeo.receives("<presence type='unavailable' from='juliet@example.com'/>");
     world.nobody_receives_anything();
 }

@@ -84,6 +84,6 @@ impl Context<'_> {
 /// Passes the stanzas to the router for delivery.
 pub(crate) fn send_outgoing(context: &Context<'_>, outgoing: &[Outgoing]) {
     for Outgoing { stanza, to } in outgoing {
-        context.ports.send(DeliveryClass::of_entity(stanza), stanza, to);
+        context.ports.send(DeliveryClass::of_entity_stanza(stanza), stanza, to);
     }
 }

@@ -23,7 +23,7 @@ use crate::data::message_store::StoredId;
 use crate::data::writes::{Entry, MessageDirection, Step};
 
 /// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
-pub(crate) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
+pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
     if stanza.to.is_none() {
         Arc::make_mut(&mut stanza).to = Some(context.account.jid.clone().into());
     }
@@ -42,7 +42,7 @@ pub(crate) async fn outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope
     }
     match destination(context, stanza.to.as_ref()) {
         // A message to the account itself is stored once, as an inbound message.
-        Destination::OwnAccount => Box::pin(inbound(context, stanza)).await,
+        Destination::OwnAccount => Box::pin(handle_inbound(context, stanza)).await,
         Destination::Server => Box::pin(refuse(context, stanza, Condition::ServiceUnavailable)).await,
         Destination::Unroutable => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
         Destination::Elsewhere => {
@@ -63,7 +63,7 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
 }
 
 /// Routes a message that is addressed to the account, following RFC 6121 §8.
-pub(crate) async fn inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (address_match, targets) = match_address(&stanza, &context.sessions());
     let action = rules::action(stanza.kind, address_match);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
@@ -211,7 +211,7 @@ pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelo
 }
 
 /// Reroutes a message whose session ended without receiving it, unless it was also sent to the account's other sessions.
-pub(crate) async fn undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
+pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>, is_last_copy: bool) {
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         return; // The client can fetch the message from the room's archive.
     }

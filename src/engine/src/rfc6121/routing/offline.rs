@@ -29,7 +29,7 @@ use crate::data::writes::{FLUSH_PAGE_MAX, MessageDirection, OfflineState, Step};
 /// How many messages are read and sent at a time.
 const PAGE_SIZE: u32 = FLUSH_PAGE_MAX;
 /// The size in bytes at which a page is truncated.
-const PAGE_BYTES: usize = 512 * 1024;
+const PAGE_BYTES_MAX: usize = 512 * 1024;
 
 /// Whether a message would be delivered before offline messages of the same sender (P3), and so must be stored behind them. For a resource
 /// without presence, this first [flushes](flush_for_resource) the offline messages that must precede it.
@@ -75,7 +75,7 @@ fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
 /// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
     let sender_recipient_hash = context.ports.recent().hash_key((from, &stanza.to));
-    if context.account.message_store.is_known_without_offline(sender_recipient_hash) {
+    if context.account.message_store.pair_has_no_offline_messages(sender_recipient_hash) {
         return Ok(true);
     }
     if context.account.message_store.has_pending_offline_from(from) {
@@ -137,7 +137,7 @@ pub(super) async fn has_recent_offline_messages(context: &mut Context<'_>) -> Re
     if context.hooks.undeliverable_message.is_empty() {
         return Ok(false);
     }
-    match load_if_available(context).await {
+    match load_state_if_available(context).await {
         Err(StoreError::Fenced) => Err(StoreError::Fenced),
         // Live delivery does not depend on the database.
         Err(_) => Ok(false),
@@ -146,7 +146,7 @@ pub(super) async fn has_recent_offline_messages(context: &mut Context<'_>) -> Re
 }
 
 /// Loads the message store's state, unless the database is unavailable.
-async fn load_if_available(context: &mut Context<'_>) -> Result<(), StoreError> {
+async fn load_state_if_available(context: &mut Context<'_>) -> Result<(), StoreError> {
     if !context.account.message_store.is_loaded() {
         ensure_store_available(context)?;
     }
@@ -267,7 +267,7 @@ pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session
     // This step comes first, because it works without the database.
     copy_detached_sessions_messages(context, session).await;
     let flush = async {
-        load_if_available(context).await?;
+        load_state_if_available(context).await?;
         if context.account.message_store.offline_count() > 0 {
             ensure_store_available(context)?;
             finish_pending_writes(context, session.key).await?;
@@ -275,7 +275,7 @@ pub(crate) async fn start_flush(context: &mut Context<'_>, session: &Arc<Session
         }
         Ok(())
     };
-    log_failure(flush.await, context);
+    log_flush_failure(flush.await, context);
     // Schedule a retry if the database failed during the flush.
     schedule_flush(context);
 }
@@ -294,7 +294,7 @@ pub(crate) async fn resume_flush(context: &mut Context<'_>) -> Result<(), StoreE
     flush_offline(context).await
 }
 
-fn log_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
+fn log_flush_failure(outcome: Result<(), StoreError>, context: &Context<'_>) {
     if let Err(error) = outcome {
         tracing::warn!(account = %context.account.jid, %error, "offline message delivery failed; will retry");
     }
@@ -448,11 +448,11 @@ async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Truncates a page to about [`PAGE_BYTES`]. Returns whether any message was removed.
+/// Truncates a page to about [`PAGE_BYTES_MAX`]. Returns whether any message was removed.
 fn truncate_page(page: &mut Vec<StoredMessage>) -> bool {
     let (all, mut bytes) = (page.len(), 0);
     let within_limit = page.iter().take_while(|message| {
-        let has_capacity = bytes < PAGE_BYTES;
+        let has_capacity = bytes < PAGE_BYTES_MAX;
         bytes += message.stanza.len();
         has_capacity
     });

@@ -195,7 +195,7 @@ fn message_is_stored_offline_if_recipient_leaves_during_write() {
 }
 
 /// The bodies of the messages that a session has received.
-fn bodies(actor: &Actor<'_>) -> Vec<String> {
+fn take_bodies(actor: &Actor<'_>) -> Vec<String> {
     let body = |stanza: Envelope| Some(stanza.to_element().ok()?.child(vesta_xmpp::ns::CLIENT, "body")?.text());
     std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
 }
@@ -213,7 +213,7 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
     let connected = world.connect(JULIET_FULL_JID);
     world.release_store();
     send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
-    assert_eq!(bodies(&connected), ["comes back", "under way", "is behind"]);
+    assert_eq!(take_bodies(&connected), ["comes back", "under way", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 3]);
 }
 
@@ -242,7 +242,7 @@ fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let connected = world.connect(JULIET_FULL_JID);
     send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
     world.release_store();
-    assert_eq!(bodies(&connected), ["comes back", "is behind"]);
+    assert_eq!(take_bodies(&connected), ["comes back", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 2]);
 }
 
@@ -454,8 +454,8 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         send(JULIET, "<body>two</body><thread>t</thread>");
         send(JULIET_FULL_JID, "<body>one</body>");
         send("nurse@example.com", "<body>one</body>");
-        assert_eq!(bodies(&juliet), ["one", "two", "two", "one"]);
-        assert_eq!(bodies(&nurse), ["one"]);
+        assert_eq!(take_bodies(&juliet), ["one", "two", "two", "one"]);
+        assert_eq!(take_bodies(&nurse), ["one"]);
 
         send(JULIET, "<body>one</body>");
         send(JULIET, "<body>two</body><delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>");
