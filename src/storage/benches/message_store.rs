@@ -41,9 +41,9 @@ async fn main() {
     let store = Arc::new(location.open().await);
     match arguments[0].as_str() {
         "append" => {
-            append(&location, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0)).await
+            bench_append(&location, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0)).await
         }
-        "pages" => pages(&location, store.clone(), number(2, 1_000_000)).await,
+        "pages" => bench_paging(&location, store.clone(), number(2, 1_000_000)).await,
         other => panic!("{other} is neither append nor pages"),
     }
     store.close().await;
@@ -171,7 +171,7 @@ fn entry(id: u64, peer: &BareJid) -> MessageEntry {
     }
 }
 
-async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in_flight: u64, count: u64, rate: u64) {
+async fn bench_append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in_flight: u64, count: u64, rate: u64) {
     let accounts = create_accounts(&store, count).await;
     let permits = Arc::new(Semaphore::new(in_flight as usize * 2));
     let mut ticks = (rate > 0).then(|| interval(Duration::from_secs_f64(10.0 / rate as f64)));
@@ -220,8 +220,8 @@ async fn append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in
     );
 }
 
-async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
-    append(location, store.clone(), 20_000, 512, 100, 0).await;
+async fn bench_paging(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
+    bench_append(location, store.clone(), 20_000, 512, 100, 0).await;
     let romeo = create_archive_owner(&store).await;
     // Nine in ten messages come from one contact, the rest from a thousand contacts.
     let peers: Vec<_> = (0..1_000).map(jid).collect();
@@ -271,11 +271,11 @@ async fn pages(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64) {
             (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
         println!("{name}: {found} entries, {this_process:.0} + {database:.0} µs of CPU");
     }
-    prune(&store, id_at(rows / 2)).await;
+    bench_prune(&store, id_at(rows / 2)).await;
 }
 
 /// Measures the cost of pruning part of a long archive.
-async fn prune(store: &SqlStore, before: StoredId) {
+async fn bench_prune(store: &SqlStore, before: StoredId) {
     let (cpu, mut pruned) = (CpuTimes::now(), 0);
     for _ in 0..20 {
         pruned += store.log_prune("montague.example", before, 500).await.expect("pruned");

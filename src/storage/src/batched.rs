@@ -20,7 +20,7 @@ use crate::reader::Reader;
 /// The maximum number of queued reads of one kind. Further callers wait (P7).
 const QUEUED_READS_MAX: usize = 8_192;
 /// The maximum number of reads per statement.
-const BATCH_MAX: usize = 32;
+const READS_PER_BATCH_MAX: usize = 32;
 
 /// Builds a statement that reads `columns` for each request. `joins` follows `FROM rows`, whose columns `account` and `argument` are those
 /// of [`BatchedRead::rows`]. Outer joins make both planners start from the requests, whatever their statistics say.
@@ -76,7 +76,7 @@ impl BatchedRead {
 
 async fn serve(statement: &'static BulkStatement, reader: Reader, mut requests: mpsc::Receiver<Request>) {
     let mut batch = Vec::new();
-    while requests.recv_many(&mut batch, BATCH_MAX).await > 0 {
+    while requests.recv_many(&mut batch, READS_PER_BATCH_MAX).await > 0 {
         METRICS.batched_reads.inc_by(batch.len() as u64);
         let mut found = read(statement, &reader, &batch).await;
         for (number, request) in batch.drain(..).enumerate() {

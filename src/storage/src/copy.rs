@@ -39,7 +39,7 @@ const TABLES: [&str; 24] = [
     "deployment_secrets",
 ];
 /// The name of the deployment secret that ties a database to its cluster's Raft logs. It is not copied.
-const CLUSTER_SECRET: &str = "cluster";
+const CLUSTER_SECRET_NAME: &str = "cluster";
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Why a snapshot or a copy has failed.
@@ -86,7 +86,7 @@ impl SqliteCopy {
     pub async fn open(snapshot: &Path) -> Result<Self, CopyError> {
         Database::sqlite(snapshot).migrate().await?;
         let (mut source, mut tables) = (SqliteConnectOptions::new().filename(snapshot).connect().await?, Vec::new());
-        sqlx::query("DELETE FROM deployment_secrets WHERE name = $1").bind(CLUSTER_SECRET).execute(&mut source).await?;
+        sqlx::query("DELETE FROM deployment_secrets WHERE name = $1").bind(CLUSTER_SECRET_NAME).execute(&mut source).await?;
         for table in TABLES {
             let count: i64 =
                 source.fetch_one(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"))).await?.try_get(0)?;
@@ -113,7 +113,7 @@ impl SqliteCopy {
                 Vec::from_iter(TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
             target.execute(AssertSqlSafe(format!("BEGIN; TRUNCATE {truncated_tables}"))).await?;
             sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
-                .bind(CLUSTER_SECRET)
+                .bind(CLUSTER_SECRET_NAME)
                 .execute(&mut target)
                 .await?;
             for table in TABLES {

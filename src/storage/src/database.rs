@@ -42,11 +42,11 @@ const SQLITE_BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The page cache of each SQLite reader, in KiB (hence negative). It holds the upper levels of the B-trees. The kernel's page cache holds
 /// the rest, shared by all readers.
-const SQLITE_READER_CACHE: &str = "-512";
+const SQLITE_READER_CACHE_SIZE: &str = "-512";
 
 /// The page cache of the SQLite writer, in KiB (hence negative). It holds more than the pages that a maximum-size batch changes. With a
 /// smaller cache, pages spill to the write-ahead log and are read back within one transaction.
-const SQLITE_WRITER_CACHE: &str = "-16384";
+const SQLITE_WRITER_CACHE_SIZE: &str = "-16384";
 
 /// The size of the write-ahead log, in pages, at which the writer checkpoints the remaining pages and restarts the log. This is 64 MiB,
 /// about one second of writes at full load. See also [`crate::checkpoint`].
@@ -130,9 +130,9 @@ impl Database {
             // Overwrites deleted rows, so that an erased account's data does not stay in free pages.
             .pragma("secure_delete", "ON")
             .foreign_keys(true);
-        let readers = options.clone().pragma("cache_size", SQLITE_READER_CACHE);
+        let readers = options.clone().pragma("cache_size", SQLITE_READER_CACHE_SIZE);
         let options = options
-            .pragma("cache_size", SQLITE_WRITER_CACHE)
+            .pragma("cache_size", SQLITE_WRITER_CACHE_SIZE)
             .pragma("wal_autocheckpoint", SQLITE_CHECKPOINT_PAGES)
             // A statement that changes many rows journals the original pages in case it fails. By default, that journal spills to a file
             // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.

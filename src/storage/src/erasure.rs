@@ -70,13 +70,13 @@ impl SqlStore {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
         let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(BATCH_SIZE)]).await?;
         let end = end.map(|row| row.number("id")).transpose()?;
-        macro_rules! containing {
+        macro_rules! select_containing {
             ($position:literal) => {
                 concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
                         "AND id > $2 AND id <= $3 AND ", $position, " > 0 ORDER BY id")
             };
         }
-        let sql = self.dialect(containing!("position($4 IN stanza)"), containing!("instr(stanza, $4)"));
+        let sql = self.for_dialect(select_containing!("position($4 IN stanza)"), select_containing!("instr(stanza, $4)"));
         let values = [
             Value::Jid(owner),
             Value::number(after.0),
@@ -102,7 +102,7 @@ impl SqlStore {
     async fn delete_entries(&self, entries: &[(u64, u64)]) -> Result<u64, StoreError> {
         macro_rules! delete_from {
             ($table:literal) => {
-                self.dialect(
+                self.for_dialect(
                     concat!("DELETE FROM ", $table, " t USING json_array_elements($1::json) e WHERE t.owner = (e ->> 0)::int AND t.id = (e ->> 1)::bigint"),
                     concat!("DELETE FROM ", $table, " WHERE (owner, id) IN (SELECT value ->> 0, value ->> 1 FROM json_each($1))"),
                 )

@@ -28,7 +28,7 @@ static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
 /// The results of one transaction's fence checks. The shards' fence rows stay locked until the transaction ends.
 pub(crate) struct FenceChecks {
     /// For each shard, the last fence checked and whether it passed.
-    checked: HashMap<u32, (Fence, bool)>,
+    outcomes_by_shard: HashMap<u32, (Fence, bool)>,
 }
 
 impl FenceChecks {
@@ -38,7 +38,7 @@ impl FenceChecks {
         for fence in fences {
             first_fence_by_shard.entry(fence.shard).or_insert(fence);
         }
-        let mut checks = Self { checked: HashMap::default() };
+        let mut checks = Self { outcomes_by_shard: HashMap::default() };
         checks.advance_all(connection, first_fence_by_shard.into_values().collect()).await?;
         Ok(checks)
     }
@@ -53,7 +53,7 @@ impl FenceChecks {
     }
 
     fn outcome(&self, fence: Fence) -> Option<bool> {
-        self.checked.get(&fence.shard).filter(|(checked_fence, _)| *checked_fence == fence).map(|(_, passed)| *passed)
+        self.outcomes_by_shard.get(&fence.shard).filter(|(checked_fence, _)| *checked_fence == fence).map(|(_, passed)| *passed)
     }
 
     async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {
@@ -61,7 +61,7 @@ impl FenceChecks {
         let rows = connection.query_bulk(&ADVANCE_FENCES, &values).await?;
         let passed = rows.iter().map(|row| row.number("shard")).collect::<Result<Vec<_>, _>>()?;
         for fence in fences {
-            self.checked.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
+            self.outcomes_by_shard.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
         }
         Ok(())
     }

@@ -11,16 +11,16 @@ use crate::reader::Reader;
 use crate::store::read_account_jid;
 
 /// SQL that selects the values granted to `$1`, using the index `account_data_by_grantee`.
-macro_rules! granted_values {
+macro_rules! granted_values_sql {
     () => {
         "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
     };
 }
 
 const SELECT_GRANTING_ACCOUNTS: &str =
-    concat!("SELECT account ", granted_values!(), " AND account > $2 ORDER BY account LIMIT $3");
+    concat!("SELECT account ", granted_values_sql!(), " AND account > $2 ORDER BY account LIMIT $3");
 const SELECT_GRANTED_VALUES: &str =
-    concat!("SELECT account, key, value ", granted_values!(), " AND account > $2 AND account <= $3");
+    concat!("SELECT account, key, value ", granted_values_sql!(), " AND account > $2 AND account <= $3");
 const SELECT_ACCOUNTS_WITH_CONTACT: &str = "SELECT account FROM roster_items WHERE contact = $1 AND account > $2 \
     AND (subscription <> 'none' OR pending_out OR pending_in IS NOT NULL OR approved OR item_groups <> '[]') \
     ORDER BY account LIMIT $3";

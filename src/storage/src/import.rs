@@ -155,7 +155,7 @@ impl SqlStore {
         let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
                         AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
         let age = self.opened_at.elapsed().as_millis() as u64 + 100;
-        let rows = self.query(self.dialect(postgres, "SELECT 0 * $1 AS count"), &[age.into()]).await?;
+        let rows = self.query(self.for_dialect(postgres, "SELECT 0 * $1 AS count"), &[age.into()]).await?;
         rows.first().map_or(Ok(false), |row| Ok(row.number("count")? > 0))
     }
 }
@@ -184,7 +184,7 @@ impl Writer {
         let (mut values, mut messages): ([Vec<Value<'_>>; 12], _) = (Default::default(), PendingEntries::new(true));
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
-            macro_rules! add {
+            macro_rules! add_row {
                 ($statement:ident $(, $value:expr)*) => {
                     values[Statement::$statement as usize].extend([Value::Jid(account) $(, $value)*])
                 };
@@ -192,19 +192,19 @@ impl Writer {
             match row {
                 Row::Account { created, replaces } => {
                     if *replaces {
-                        add!(Delete);
+                        add_row!(Delete);
                     }
-                    add!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
-                    add!(MessageStore);
-                    add!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
+                    add_row!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
+                    add_row!(MessageStore);
+                    add_row!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
                 }
-                Row::Created(at) => add!(Created, Value::number(at.0)),
+                Row::Created(at) => add_row!(Created, Value::number(at.0)),
                 Row::Credentials(credentials) => {
                     for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
                         let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
                         let (iterations, alternatives) =
                             (Value::Integer(it.iterations.into()), Value::OptionalBytes(alternatives.as_deref()));
-                        add!(
+                        add_row!(
                             Verifier,
                             Value::Text(hash_name(*hash)),
                             Value::Bytes(&it.salt),
@@ -215,17 +215,17 @@ impl Writer {
                         );
                     }
                 }
-                Row::Locked => add!(Lock),
-                Row::Role(role, scope) => add!(Role, Value::Text(role), Value::Text(scope)),
-                Row::Properties(json) => add!(Properties, Value::Text(json)),
-                Row::Seen(at) => add!(Seen, domain, Value::number(at.0), Value::Text("")),
+                Row::Locked => add_row!(Lock),
+                Row::Role(role, scope) => add_row!(Role, Value::Text(role), Value::Text(scope)),
+                Row::Properties(json) => add_row!(Properties, Value::Text(json)),
+                Row::Seen(at) => add_row!(Seen, domain, Value::number(at.0), Value::Text("")),
                 Row::Change(Change::RosterPut { item, .. }) => {
                     let [pending_out, approved, listed] =
                         [item.pending_out, item.approved, item.listed].map(Value::Boolean);
                     let (name, request) =
                         (Value::OptionalText(item.name.as_deref()), Value::OptionalBytes(item.pending_in.as_deref()));
                     let subscription = Value::Text(subscription_name(item.subscription));
-                    add!(
+                    add_row!(
                         Contact,
                         Value::Jid(&item.contact),
                         name,
@@ -237,9 +237,9 @@ impl Writer {
                         listed
                     );
                 }
-                Row::Change(Change::DataPut { key, value }) => add!(Value, Value::Text(key), Value::Bytes(value)),
+                Row::Change(Change::DataPut { key, value }) => add_row!(Value, Value::Text(key), Value::Bytes(value)),
                 Row::Change(Change::ItemPut { collection, key, position, value }) => {
-                    add!(
+                    add_row!(
                         Item,
                         Value::Text(collection),
                         Value::Text(key),

@@ -143,7 +143,7 @@ pub struct SqlStore {
     reads: AccountReads,
     pruner: Pruner,
     /// Whether new archive entries are indexed. The writers share it.
-    is_indexed: Arc<AtomicBool>,
+    has_search_index: Arc<AtomicBool>,
     writers: Vec<Queue>,
     readiness: watch::Receiver<Readiness>,
     opened_at: tokio::time::Instant,
@@ -169,7 +169,7 @@ impl SqlStore {
     /// The file cannot be opened or written, or the schema migration fails.
     pub async fn open_sqlite(path: &Path) -> Result<Self, OpenError> {
         let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
-        match store.first_readiness().await {
+        match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
             Readiness::Failed(Fault::Broken(reason)) => Err(store.close_with_error(OpenError::Migration(reason)).await),
             Readiness::Failed(fault) => {
@@ -189,7 +189,7 @@ impl SqlStore {
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
         let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITERS, options.patience);
-        match store.first_readiness().await {
+        match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
             Readiness::Failed(Fault::Unavailable(reason) | Fault::Contended(reason)) => {
                 warn!(reason, "the database is unavailable; waiting for it");
@@ -232,12 +232,12 @@ impl SqlStore {
         if let Database::Sqlite { .. } = *database {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         }
-        let (budget, is_indexed) = (ByteBudget::new(), Arc::<AtomicBool>::default());
+        let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
                     Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.with_indexing_flag(is_indexed.clone()).run());
+                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run());
                 queue
             })
             .collect();
@@ -251,7 +251,7 @@ impl SqlStore {
             verifiers,
             reads,
             pruner: Pruner::default(),
-            is_indexed,
+            has_search_index,
             writers,
             readiness,
             opened_at,
@@ -261,7 +261,7 @@ impl SqlStore {
     }
 
     /// The result of the first migration attempt, or `Starting` if the wait times out.
-    async fn first_readiness(&self) -> Readiness {
+    async fn wait_for_first_migration(&self) -> Readiness {
         let mut readiness = self.readiness.clone();
         match timeout(FIRST_CONNECTION_TIMEOUT, readiness.wait_for(|it| *it != Readiness::Starting)).await {
             Ok(Ok(readiness)) => readiness.clone(),

@@ -15,7 +15,7 @@ use crate::fault::Fault;
 /// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
 const REBUILD_MESSAGES_MAX: u64 = 5_000;
 /// The number of index pages that one merge statement writes.
-const MERGE_PAGES: i64 = 256;
+const PAGES_PER_MERGE_STEP: i64 = 256;
 /// The pause between two statements, which lets the writer use the database.
 const STATEMENT_PAUSE: Duration = Duration::from_millis(50);
 const TRUNCATE_ATTEMPTS: usize = 20;
@@ -38,30 +38,30 @@ async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
     if connection.rows(sql, &[Value::number(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
-    merge_all(connection).await?;
+    merge_index_segments(connection).await?;
     // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with an empty level.
     let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
     if !connection.rows(sql, &[]).await?.is_empty() {
         // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion markers.
         connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;
         connection.execute("DELETE FROM search_entries WHERE owner = 0 AND id = 0", &[]).await?;
-        merge_all(connection).await?;
+        merge_index_segments(connection).await?;
     }
     Ok(())
 }
 
 /// Runs FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
-async fn merge_all(connection: &mut Connection) -> Result<(), Fault> {
-    let mut pages = -MERGE_PAGES;
+async fn merge_index_segments(connection: &mut Connection) -> Result<(), Fault> {
+    let mut pages = -PAGES_PER_MERGE_STEP;
     loop {
         let before = total_changes(connection).await?;
         let sql = "INSERT INTO search_words (search_words, rank) VALUES ('merge', $1)";
         connection.execute(sql, &[Value::Integer(pages)]).await?;
-        // Each written page counts as one changed row, so fewer changes than `MERGE_PAGES` mean that the merge is complete.
-        if total_changes(connection).await? - before < MERGE_PAGES {
+        // Each written page counts as one changed row, so fewer changes than `PAGES_PER_MERGE_STEP` mean that the merge is complete.
+        if total_changes(connection).await? - before < PAGES_PER_MERGE_STEP {
             return Ok(());
         }
-        pages = MERGE_PAGES;
+        pages = PAGES_PER_MERGE_STEP;
         sleep(STATEMENT_PAUSE).await;
     }
 }

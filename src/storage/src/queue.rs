@@ -178,7 +178,7 @@ mod tests {
 
     const FENCE: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
-    fn put(bytes: usize) -> Operation {
+    fn put_operation(bytes: usize) -> Operation {
         Operation::Change(vec![Change::DataPut { key: "k".into(), value: Bytes::from(vec![0; bytes]) }])
     }
 
@@ -192,7 +192,7 @@ mod tests {
             queue.submit(
                 FENCE,
                 &account,
-                put(bytes),
+                put_operation(bytes),
                 Box::new(move |outcome| sender.send(outcome).expect("receiver is open")),
             );
         };
@@ -219,7 +219,7 @@ mod tests {
         for _ in 0..=QUEUED_WRITES_MAX {
             let sender = sender.clone();
             let done = Box::new(move |outcome: Result<(), StoreError>| sender.send(outcome).expect("channel open"));
-            queue.submit(FENCE, &account, put(0), done);
+            queue.submit(FENCE, &account, put_operation(0), done);
         }
         assert_eq!(queue.queued_writes(), QUEUED_WRITES_MAX);
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(_)))));

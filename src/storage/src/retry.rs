@@ -98,7 +98,7 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(30);
 
-    fn retry() -> RetryPolicy {
+    fn retry_policy() -> RetryPolicy {
         RetryPolicy::new(TIMEOUT, CancellationToken::new())
     }
 
@@ -121,13 +121,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn retries_hide_an_outage_shorter_than_the_timeout() {
         let started = Instant::now();
-        assert_eq!(retry_until_recovery(&retry(), started + Duration::from_secs(29)).await, Ok(()));
+        assert_eq!(retry_until_recovery(&retry_policy(), started + Duration::from_secs(29)).await, Ok(()));
         assert!(started.elapsed() <= Duration::from_secs(29) + MAX_BACKOFF);
     }
 
     #[tokio::test(start_paused = true)]
     async fn outage_longer_than_the_timeout_fails_requests_fast_until_recovery() {
-        let (retry, started) = (retry(), Instant::now());
+        let (retry, started) = (retry_policy(), Instant::now());
         let recovers_at = started + Duration::from_secs(60);
         assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
         assert!(started.elapsed() <= TIMEOUT + MAX_BACKOFF);
@@ -146,7 +146,7 @@ mod tests {
     /// P3: offline messages are not looked up while the database is considered unavailable.
     #[tokio::test(start_paused = true)]
     async fn timeout_while_other_requests_succeed_does_not_mark_the_database_unavailable() {
-        let retry = retry();
+        let retry = retry_policy();
         let timed_out = retry.begin_operation();
         tokio::time::advance(Duration::from_secs(3)).await;
         retry.begin_operation().record_attempt(None);
@@ -158,7 +158,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn closed_store_stops_retrying_immediately() {
-        let retry = retry();
+        let retry = retry_policy();
         retry.stop.cancel();
         let started = Instant::now();
         assert_eq!(retry_until_recovery(&retry, started + TIMEOUT).await, unavailable());

@@ -16,7 +16,7 @@ use crate::database::{Connection, Value};
 use crate::fault::Fault;
 use crate::operation::Operation;
 
-const WORDS_MAX: usize = 2_000;
+const WORDS_PER_MESSAGE_MAX: usize = 2_000;
 const WORD_CHARS_MAX: usize = 40;
 
 const INSERT_POSTGRES: &str = "INSERT INTO search_entries (owner, id, words) \
@@ -28,7 +28,7 @@ const INSERT_SQLITE: &str = "INSERT INTO search_entries (owner, id, words) SELEC
 /// Builds a search statement: `$start`, the full-text condition in the store's SQL dialect, and `$end`.
 macro_rules! search_statement {
     ($store:expr, $start:literal, $end:literal) => {
-        $store.dialect(
+        $store.for_dialect(
             concat!($start, " s.words @@ $1::tsquery ", $end),
             concat!($start, " s.number IN (SELECT rowid FROM search_words WHERE search_words MATCH $1) ", $end),
         )
@@ -44,7 +44,7 @@ fn words(text: &str) -> BTreeSet<String> {
             _ => spaced.push(if character.is_alphanumeric() { character } else { ' ' }),
         }
     }
-    spaced.split_whitespace().take(WORDS_MAX).map(|word| word.chars().take(WORD_CHARS_MAX).collect()).collect()
+    spaced.split_whitespace().take(WORDS_PER_MESSAGE_MAX).map(|word| word.chars().take(WORD_CHARS_MAX).collect()).collect()
 }
 
 /// The index entry of a message, as `[account, id, words]`.
@@ -57,14 +57,14 @@ fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_j
 pub(crate) async fn update_index(
     connection: &mut Connection,
     writes: &[(&BareJid, &Operation)],
-    is_indexed: bool,
+    has_search_index: bool,
 ) -> Result<(), Fault> {
     let (mut added, mut replaced) = (Vec::new(), Vec::new());
     for (account, operation) in writes {
         let Operation::Change(changes) = operation else { continue };
         for change in changes {
             match change {
-                Change::Log(it) if is_indexed && it.archived => added.extend(index_entry(account, it.id, &it.stanza)),
+                Change::Log(it) if has_search_index && it.archived => added.extend(index_entry(account, it.id, &it.stanza)),
                 Change::LogReplace { id, .. } => replaced.push((*account, *id)),
                 _ => {}
             }
@@ -95,12 +95,12 @@ pub struct SearchHit {
 impl SqlStore {
     /// Indexes the messages that are archived from now on, and allows searches.
     pub fn enable_search_index(&self) {
-        self.is_indexed.store(true, Ordering::Relaxed);
+        self.has_search_index.store(true, Ordering::Relaxed);
     }
 
     /// Whether [`SqlStore::enable_search_index`] was called.
     pub fn has_search_index(&self) -> bool {
-        self.is_indexed.load(Ordering::Relaxed)
+        self.has_search_index.load(Ordering::Relaxed)
     }
 
     /// Indexes messages that were archived earlier.
@@ -108,16 +108,16 @@ impl SqlStore {
         let entries: serde_json::Value =
             messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
         self.reader
-            .rows(self.dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
+            .rows(self.for_dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
             .await
             .map(drop)
     }
 
     /// Builds a full-text query that requires all words of `text`. Returns `None` if `text` has no words.
     fn match_all_query(&self, text: &str) -> Option<String> {
-        let quote = self.dialect("'", "\"");
+        let quote = self.for_dialect("'", "\"");
         let quoted: Vec<_> = words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
-        (!quoted.is_empty()).then(|| quoted.join(self.dialect(" & ", " AND ")))
+        (!quoted.is_empty()).then(|| quoted.join(self.for_dialect(" & ", " AND ")))
     }
 
     pub(crate) async fn search_archive(

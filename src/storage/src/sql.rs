@@ -66,7 +66,7 @@ impl SqlStore {
     }
 
     /// Returns the variant of a statement for this store's database.
-    pub(crate) fn dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
+    pub(crate) fn for_dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
         if matches!(*self.database, Database::Postgres(_)) { postgres } else { sqlite }
     }
 }

@@ -60,7 +60,7 @@ impl SqlStore {
     ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
         let [owner, id] = after.0.map(Value::number);
         // The statement also returns one row without an account. It holds the position of the last scanned message.
-        macro_rules! containing {
+        macro_rules! select_containing {
             ($condition:literal) => {
                 concat!(
                     "WITH step AS MATERIALIZED (SELECT owner, id, ",
@@ -74,9 +74,9 @@ impl SqlStore {
                 )
             };
         }
-        let sql = self.dialect(
-            containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
-            containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
+        let sql = self.for_dialect(
+            select_containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
+            select_containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
         );
         // Pass the hosts as one space-separated string, which both dialects can search. No domain contains a space.
         let hosts = format!(" {} ", hosts.join(" "));

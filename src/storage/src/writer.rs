@@ -30,9 +30,9 @@ use crate::queue::{ByteBudget, Outcome, Queue, Write};
 use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
-const BATCH_MAX: usize = 1024;
+const WRITES_PER_BATCH_MAX: usize = 1024;
 /// A batch with this many writes that are not deferrable suggests that more writes are coming, so the next batch waits briefly to fill.
-const BUSY_BATCH_MIN: usize = 4;
+const BUSY_BATCH_WRITES_MIN: usize = 4;
 /// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
 /// millisecond resolution, so the actual wait is 1 ms longer.
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
@@ -44,7 +44,7 @@ const DEFERRED_WRITES_MAX: usize = 16;
 /// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {
     database: Arc<Database>,
-    is_indexed: Arc<AtomicBool>,
+    has_search_index: Arc<AtomicBool>,
     retry: RetryPolicy,
     queue: mpsc::Receiver<Write>,
     stop: CancellationToken,
@@ -86,7 +86,7 @@ impl Writer {
             sender,
             Self {
                 database,
-                is_indexed: Arc::default(),
+                has_search_index: Arc::default(),
                 retry,
                 queue,
                 stop,
@@ -104,10 +104,10 @@ impl Writer {
     pub(crate) async fn run(mut self) {
         let mut batch = Vec::new();
         loop {
-            batch.reserve(self.queue.len().min(BATCH_MAX));
+            batch.reserve(self.queue.len().min(WRITES_PER_BATCH_MAX));
             tokio::select! {
                 biased;
-                received_count = self.queue.recv_many(&mut batch, BATCH_MAX) => if received_count == 0 { break },
+                received_count = self.queue.recv_many(&mut batch, WRITES_PER_BATCH_MAX) => if received_count == 0 { break },
                 () = self.stop.cancelled(), if !self.queue.is_closed() => {
                     self.queue.close();
                     continue;
@@ -127,9 +127,9 @@ impl Writer {
 
     /// Waits for more writes to join the batch, if the last transaction was recent and large.
     async fn fill_batch(&mut self, batch: &mut Vec<Write>) {
-        if Instant::now() < self.next_transaction_at && batch.len() < BATCH_MAX {
+        if Instant::now() < self.next_transaction_at && batch.len() < WRITES_PER_BATCH_MAX {
             let _ = self.stop.run_until_cancelled(sleep_until(self.next_transaction_at)).await;
-            while batch.len() < BATCH_MAX
+            while batch.len() < WRITES_PER_BATCH_MAX
                 && let Ok(write) = self.queue.try_recv()
             {
                 batch.push(write);
@@ -137,7 +137,7 @@ impl Writer {
         }
         let urgent = batch.iter().filter(|write| !write.is_deferrable).count();
         self.next_transaction_at =
-            Instant::now() + if urgent < BUSY_BATCH_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
+            Instant::now() + if urgent < BUSY_BATCH_WRITES_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
     async fn write(&mut self, batch: Vec<Write>) {
@@ -179,8 +179,8 @@ impl Writer {
     }
 
     /// Adds new archive entries to the search index while the flag is set.
-    pub(crate) fn with_indexing_flag(self, is_indexed: Arc<AtomicBool>) -> Self {
-        Self { is_indexed, ..self }
+    pub(crate) fn with_indexing_flag(self, has_search_index: Arc<AtomicBool>) -> Self {
+        Self { has_search_index, ..self }
     }
 
     async fn try_write_batch(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
@@ -206,7 +206,7 @@ impl Writer {
 
     /// The batch's messages, if [`fenced_append`] can write the whole batch.
     fn entries_for_one_statement<'a>(&self, sub_batch: &'a [Write]) -> Option<Vec<FencedEntry<'a>>> {
-        if self.is_retry || self.is_indexed.load(Ordering::Relaxed) || sub_batch.len() > fenced_append::ENTRIES_MAX {
+        if self.is_retry || self.has_search_index.load(Ordering::Relaxed) || sub_batch.len() > fenced_append::ENTRIES_MAX {
             return None;
         }
         let mut entries: Vec<FencedEntry<'a>> = Vec::with_capacity(sub_batch.len());
@@ -239,8 +239,8 @@ impl Writer {
         mut connection: Connection,
         sub_batch: &[Write],
     ) -> Result<Vec<Outcome>, Failure> {
-        let is_indexed = self.is_indexed.load(Ordering::Relaxed);
-        let outcomes = timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, is_indexed))
+        let has_search_index = self.has_search_index.load(Ordering::Relaxed);
+        let outcomes = timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
             .await
             .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
         let outcomes = match outcomes {
@@ -285,7 +285,7 @@ impl Failure {
 async fn wait_while_deferrable(queue: &mut mpsc::Receiver<Write>, batch: &mut Vec<Write>) {
     let deadline = Instant::now() + DEFERRAL_MAX;
     while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
-        if matches!(timeout_at(deadline, queue.recv_many(batch, BATCH_MAX - DEFERRED_WRITES_MAX)).await, Ok(0) | Err(_))
+        if matches!(timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await, Ok(0) | Err(_))
         {
             return;
         }
@@ -297,7 +297,7 @@ async fn execute_batch(
     connection: &mut Connection,
     sub_batch: &[Write],
     is_retry: bool,
-    is_indexed: bool,
+    has_search_index: bool,
 ) -> Result<Vec<Outcome>, Fault> {
     connection.begin().await?;
     let mut fences = FenceChecks::check(connection, sub_batch.iter().map(|write| write.fence)).await?;
@@ -316,7 +316,7 @@ async fn execute_batch(
     pending.flush(connection).await?;
     let applied = sub_batch.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_ok());
     let applied: Vec<_> = applied.map(|(write, _)| (&write.account, &write.operation)).collect();
-    crate::search::update_index(connection, &applied, is_indexed).await?;
+    crate::search::update_index(connection, &applied, has_search_index).await?;
     Ok(outcomes)
 }
 

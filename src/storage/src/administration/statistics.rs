@@ -14,7 +14,7 @@ const ROWS_PER_STATEMENT: usize = 500;
 impl SqlStore {
     /// Adds to a day's statistics. Each tuple is a host, a metric, a subject and the amount to add.
     pub async fn add_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
-        let sql = self.dialect(
+        let sql = self.for_dialect(
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
          FROM json_array_elements($1::json) e ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e.value ->> 0, e.value ->> 1, $2, e.value ->> 2, e.value ->> 3 \
@@ -28,7 +28,7 @@ impl SqlStore {
 
     /// Records that accounts were active at `now`. Each pair in `clients` is an account's JID and the name of its client.
     pub async fn mark_active(&self, clients: &[(String, String)], now: u64) -> Result<(), StoreError> {
-        let sql = self.dialect(
+        let sql = self.for_dialect(
         "INSERT INTO account_activity (account, domain, seen_at, client) SELECT a.account, a.domain, $2, e ->> 1 \
          FROM json_array_elements($1::json) e JOIN accounts a ON a.account = e ->> 0 \
          ON CONFLICT (account) DO UPDATE SET seen_at = excluded.seen_at, client = excluded.client",

@@ -40,7 +40,7 @@ impl UserQuery<'_> {
 }
 
 /// The SQL condition of a [`UserQuery`]. Its parameters are the domain, the search pattern and `only_locked`.
-macro_rules! matching {
+macro_rules! matching_users_sql {
     () => {
         "a.domain = $1 AND a.account LIKE $2 ESCAPE '!' AND (l.account IS NOT NULL OR CAST($3 AS BIGINT) = 0)"
     };
@@ -94,7 +94,7 @@ impl SqlStore {
 
     /// At most `limit` matching accounts in JID order, starting at `start`.
     pub async fn users(&self, query: UserQuery<'_>, start: &str, limit: u64) -> Result<Vec<StoredUser>, StoreError> {
-        let sql = select_users!(matching!(), " AND a.account >= $4 ORDER BY a.account LIMIT $5");
+        let sql = select_users!(matching_users_sql!(), " AND a.account >= $4 ORDER BY a.account LIMIT $5");
         let pattern = query.like_pattern();
         let params = [
             query.domain.into(),
@@ -116,8 +116,8 @@ impl SqlStore {
         limit: u64,
     ) -> Result<Vec<StoredUser>, StoreError> {
         let sql = match descending {
-            true => select_users!(matching!(), order_by!("DESC")),
-            false => select_users!(matching!(), order_by!("ASC")),
+            true => select_users!(matching_users_sql!(), order_by!("DESC")),
+            false => select_users!(matching_users_sql!(), order_by!("ASC")),
         };
         let (pattern, only_locked) = (query.like_pattern(), u64::from(query.only_locked));
         let params = [
@@ -135,7 +135,7 @@ impl SqlStore {
     pub async fn count_matching_users(&self, query: UserQuery<'_>) -> Result<u64, StoreError> {
         let sql = concat!(
             "SELECT COUNT(*) AS count FROM accounts a LEFT JOIN account_locks l ON l.account = a.account WHERE ",
-            matching!()
+            matching_users_sql!()
         );
         let pattern = query.like_pattern();
         let rows = self

@@ -13,7 +13,7 @@ use super::{Connection, Database, Row, Value, bind, fetch_on_pooled_connection};
 use crate::fault::Fault;
 
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
-const SQLITE_ROW_COUNTS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
+const SQLITE_CHUNK_ROWS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
 /// The type of a column of `rows`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,12 +29,12 @@ pub(crate) enum ColumnType {
 pub(crate) struct BulkStatement {
     column_types: Vec<ColumnType>,
     postgres: String,
-    sqlite: [String; SQLITE_ROW_COUNTS.len()],
+    sqlite: [String; SQLITE_CHUNK_ROWS.len()],
 }
 
 impl BulkStatement {
     /// The most rows that run as a single statement on both databases.
-    pub(crate) const ATOMIC_ROWS_MAX: usize = SQLITE_ROW_COUNTS[SQLITE_ROW_COUNTS.len() - 1];
+    pub(crate) const ATOMIC_ROWS_MAX: usize = SQLITE_CHUNK_ROWS[SQLITE_CHUNK_ROWS.len() - 1];
 
     /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
     /// fails, the caller must roll back the whole transaction.
@@ -54,14 +54,14 @@ impl BulkStatement {
         Self {
             column_types: columns.iter().map(|(_, kind)| *kind).collect(),
             postgres: with(format!("SELECT {}", arrays.join(", ")), postgres),
-            sqlite: SQLITE_ROW_COUNTS
+            sqlite: SQLITE_CHUNK_ROWS
                 .map(|size| with(format!("VALUES {}", vec![row.as_str(); size].join(", ")), sqlite)),
         }
     }
 
     /// The text for PostgreSQL, and the texts for SQLite.
     #[cfg(test)]
-    pub(crate) fn texts(&self) -> (&str, &[String]) {
+    pub(crate) fn sql_texts(&self) -> (&str, &[String]) {
         (&self.postgres, &self.sqlite)
     }
 }
@@ -166,11 +166,11 @@ impl BulkStatement {
     fn in_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
         let columns = self.column_types.len();
         values.chunks(Self::ATOMIC_ROWS_MAX * columns).filter_map(move |values| {
-            let size = SQLITE_ROW_COUNTS.iter().position(|size| size * columns >= values.len())?;
+            let size = SQLITE_CHUNK_ROWS.iter().position(|size| size * columns >= values.len())?;
             Some(Chunk {
                 sql: self.sqlite[size].as_str(),
                 values,
-                padding: SQLITE_ROW_COUNTS[size] * columns - values.len(),
+                padding: SQLITE_CHUNK_ROWS[size] * columns - values.len(),
             })
         })
     }

@@ -18,7 +18,7 @@ const PING_AFTER_IDLE: Duration = Duration::from_millis(250);
 
 /// Server-side timeouts in milliseconds, each below [`OPERATION_TIMEOUT`]. They release the locks of a paused or partitioned
 /// router before the next leaders of its shards give up waiting for those locks.
-const TIMEOUTS: [(&str, &str); 3] =
+const TIMEOUT_SETTINGS: [(&str, &str); 3] =
     [("idle_in_transaction_session_timeout", "4000"), ("lock_timeout", "5000"), ("statement_timeout", "10000")];
 
 /// Planner settings for every session. Every statement scans an index from a key, so one generic plan suits all values. The planner cannot
@@ -126,7 +126,7 @@ impl Server {
 
 /// Applies the session settings. They are statements and not start-up parameters, because PgBouncer refuses or drops those.
 async fn configure(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    let settings = TIMEOUTS.iter().chain(&PLANNER_SETTINGS).map(|(name, value)| format!("SET {name} = '{value}';"));
+    let settings = TIMEOUT_SETTINGS.iter().chain(&PLANNER_SETTINGS).map(|(name, value)| format!("SET {name} = '{value}';"));
     connection.execute(sqlx::AssertSqlSafe(settings.collect::<String>())).await.map(drop)
 }
 
@@ -142,15 +142,15 @@ async fn refuse_standby(connection: &mut PgConnection) -> Result<(), sqlx::Error
 
 /// Whether a connection pooler moves connections between PostgreSQL backend processes. In session mode, each keeps its own backend.
 async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnection) -> Result<bool, sqlx::Error> {
-    async fn backend(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
+    async fn backend_pid(connection: &mut PgConnection) -> Result<i32, sqlx::Error> {
         connection.fetch_one("SELECT pg_backend_pid()").await?.try_get(0)
     }
-    let (first_pid, first_pid_again) = (backend(first).await?, backend(first).await?);
-    let second_pid = backend(second).await?;
+    let (first_pid, first_pid_again) = (backend_pid(first).await?, backend_pid(first).await?);
+    let second_pid = backend_pid(second).await?;
     Ok(first_pid != first_pid_again
         || first_pid == second_pid
-        || backend(first).await? != first_pid
-        || backend(second).await? != second_pid)
+        || backend_pid(first).await? != first_pid
+        || backend_pid(second).await? != second_pid)
 }
 
 async fn is_migrated(connection: &mut PgConnection) -> Result<bool, Fault> {
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn hung_transaction_ends_before_its_lock_waiters_give_up() {
-        let [idle, lock, statement] = TIMEOUTS.map(|(_, limit)| limit.parse::<u128>().expect("milliseconds"));
+        let [idle, lock, statement] = TIMEOUT_SETTINGS.map(|(_, limit)| limit.parse::<u128>().expect("milliseconds"));
         assert!(idle < lock && lock < statement && statement < OPERATION_TIMEOUT.as_millis());
     }
 }

@@ -11,11 +11,11 @@ use crate::reader::Reader;
 /// The supported batch sizes, in accounts per statement. Unused parameters repeat the last account, so that few statements are prepared.
 const BATCH_SIZES: [usize; 2] = [1, 64];
 
-static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| BATCH_SIZES.map(statement));
+static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| BATCH_SIZES.map(build_statement));
 
 /// Builds a statement that looks up each account's first offline message separately, to avoid scanning the far more numerous ones of other
 /// accounts.
-fn statement(accounts: usize) -> String {
+fn build_statement(accounts: usize) -> String {
     let placeholders: Vec<_> = (1..=accounts).map(|number| format!("${number}")).collect();
     format!(
         "SELECT l.account FROM logs l WHERE l.account IN ({}) AND \

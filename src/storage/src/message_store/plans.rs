@@ -48,7 +48,7 @@ async fn queries_use_their_index_on_sqlite() {
         let plan: Vec<_> = rows.iter().map(|row| row.get::<String, _>("detail")).collect();
         assert_uses_index(&plan.join("\n"), index, sql);
     }
-    for sql in batched_reads().into_iter().flat_map(|it| it.texts().1) {
+    for sql in batched_reads().into_iter().flat_map(|it| it.sql_texts().1) {
         let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {sql}"));
         for row in sqlx::query(explain).fetch_all(&mut connection).await.expect("a plan") {
             let step: String = row.get("detail");
@@ -96,7 +96,7 @@ async fn queries_use_their_index_on_postgres() {
         assert_uses_index(&plan.join("\n"), index, sql);
         run(&mut connection, "DEALLOCATE question".to_owned()).await;
     }
-    for sql in batched_reads().map(|it| it.texts().0) {
+    for sql in batched_reads().map(|it| it.sql_texts().0) {
         let explain = format!("PREPARE batch AS {sql}; EXPLAIN EXECUTE batch (NULL, NULL, NULL); DEALLOCATE batch");
         let plan: Vec<String> = run(&mut connection, explain).await.iter().map(|row| row.get(0)).collect();
         for (step, next) in plan.iter().zip(plan[1..].iter().map(String::as_str).chain([""])) {

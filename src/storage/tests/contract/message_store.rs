@@ -74,7 +74,7 @@ pub async fn query_entry_numbers(store: &SqlStore, account: &BareJid, query: &St
     found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect()
 }
 
-async fn state(store: &SqlStore, account: &BareJid) -> MessageStoreState {
+async fn read_store_state(store: &SqlStore, account: &BareJid) -> MessageStoreState {
     store.log_state(LEADER, account, 0).await.expect("reads")
 }
 
@@ -153,7 +153,7 @@ pub async fn offline_messages_stay_pending_until_marked_delivered(database: &Tes
         [2, 3, 5],
         "unarchived messages are deleted on delivery"
     );
-    assert_eq!(state(&store, &romeo).await.waiting, 1);
+    assert_eq!(read_store_state(&store, &romeo).await.waiting, 1);
 
     assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
     assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 5]);
@@ -185,10 +185,10 @@ pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabas
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
     mark_delivered(&store, &romeo, id(2)).await;
-    assert_eq!(state(&store, &romeo).await, MessageStoreState { last: id(2), ..MessageStoreState::default() });
+    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState { last: id(2), ..MessageStoreState::default() });
     append(&store, &romeo, [entry(3, JULIET)]).await;
     assert_eq!(store.log_prune("montague.example", id(99), 10).await, Ok(2));
-    assert_eq!(state(&store, &romeo).await, MessageStoreState { last: id(3), ..MessageStoreState::default() });
+    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState { last: id(3), ..MessageStoreState::default() });
     store.close().await;
 }
 
@@ -308,7 +308,7 @@ pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(databas
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
     account(&store, "romeo@montague.example").await;
-    assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
+    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "pruned regardless of host and age");
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
@@ -398,7 +398,7 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database
         .execute("INSERT INTO accounts (account, domain, created_at) VALUES ('romeo@montague.example', 'montague.example', 1)")
         .await;
     let romeo = jid("romeo@montague.example");
-    assert_eq!(state(&store, &romeo).await, MessageStoreState::default());
+    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
     store.close().await;

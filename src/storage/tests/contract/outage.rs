@@ -57,13 +57,13 @@ impl Relay {
 }
 
 /// Options that detect an unavailable database quickly, and wait for it to return.
-fn long_timeout() -> PostgresOptions {
+fn long_timeout_options() -> PostgresOptions {
     PostgresOptions { connect_timeout: Duration::from_millis(300), ..PostgresOptions::default() }
 }
 
 /// Options that detect an unavailable database quickly, and give up.
-fn short_timeout() -> PostgresOptions {
-    PostgresOptions { patience: Duration::from_millis(300), ..long_timeout() }
+fn short_timeout_options() -> PostgresOptions {
+    PostgresOptions { patience: Duration::from_millis(300), ..long_timeout_options() }
 }
 
 /// Pings until the database answers. Only the test runner's timeout bounds the wait.
@@ -77,7 +77,7 @@ async fn wait_until_available(store: &SqlStore) {
 async fn store_opens_without_its_database_and_connects_later() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
-    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens despite the outage");
+    let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens despite the outage");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(matches!(
         store.write(LEADER, &crate::support::jid("a@b"), Vec::new()).await,
@@ -96,7 +96,7 @@ async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
     relay.start().await;
-    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     let put = |value: &'static str| vec![Change::DataPut { key: "k".into(), value: value.into() }];
     assert_eq!(store.write(LEADER, &romeo, put("before")).await, Ok(()));
@@ -123,7 +123,7 @@ async fn writes_succeed_across_a_short_outage() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
     relay.start().await;
-    let store = SqlStore::open_postgres(&url, short_timeout()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     // Cut the writer's connection. The next write notices and reconnects.
     relay.stop().await;
@@ -141,7 +141,7 @@ async fn requests_made_during_an_outage_complete_after_recovery() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
     relay.start().await;
-    let store = SqlStore::open_postgres(&url, long_timeout()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url, long_timeout_options()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
     relay.stop().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
@@ -170,7 +170,7 @@ async fn read_only_standby_is_treated_as_unavailable() {
     database.execute(role).await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
     relay.start().await;
-    let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout()).await.expect("opens");
+    let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout_options()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
 
     database.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
@@ -198,7 +198,7 @@ async fn invalid_url_gives_a_readable_error() {
         "postgres://one,two/db",
         "postgres://one:5432,two:5432/db",
     ] {
-        let error = SqlStore::open_postgres(url, short_timeout()).await.err().expect("an error");
+        let error = SqlStore::open_postgres(url, short_timeout_options()).await.err().expect("an error");
         assert!(matches!(error, OpenError::Url(_)), "{url}: {error}");
         assert!(error.to_string().contains("postgres://user:password@host:5432/database"));
     }
@@ -210,7 +210,7 @@ async fn missing_database_gives_a_readable_error() {
     let url = database.url();
     let wrong =
         format!("{}/no_such_database", url.split('?').next().and_then(|it| it.rsplit_once('/')).expect("a path").0);
-    let error = SqlStore::open_postgres(&wrong, short_timeout()).await.err().expect("an error");
+    let error = SqlStore::open_postgres(&wrong, short_timeout_options()).await.err().expect("an error");
     assert!(matches!(&error, OpenError::Refused(reason) if reason.contains("no_such_database")), "{error}");
     database.remove().await;
 }

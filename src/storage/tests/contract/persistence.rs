@@ -9,7 +9,7 @@ use vesta_xmpp::sasl::Hash;
 
 use crate::message_store::{OFFLINE, archived_offline, query_entry_numbers};
 use crate::support::{
-    LEADER, NOW, TestDatabase, account, comparable, credentials, jid, leader_fence, stored_credentials,
+    LEADER, NOW, TestDatabase, account, comparable_verifiers, credentials, jid, leader_fence, stored_credentials,
 };
 
 pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
@@ -20,7 +20,7 @@ pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase)
     let second = credentials(&[Hash::Sha1], 2);
     assert_eq!(store.create_account(LEADER, &romeo, &second, NOW).await, Ok(false));
     assert_eq!(store.account_exists(&romeo).await, Ok(true));
-    assert_eq!(comparable(&stored_credentials(&store, &romeo).await), comparable(&first));
+    assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&first));
     store.close().await;
 }
 
@@ -65,7 +65,7 @@ pub async fn verifiers_are_replaced_as_a_whole(database: &TestDatabase) {
     assert_eq!(store.create_account(LEADER, &romeo, &old, NOW).await, Ok(true));
     let new = credentials(&[Hash::Sha256, Hash::Sha512], 2);
     assert_eq!(store.set_credentials(LEADER, &romeo, &new).await, Ok(true));
-    assert_eq!(comparable(&stored_credentials(&store, &romeo).await), comparable(&new));
+    assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&new));
     store.close().await;
 }
 
@@ -91,7 +91,7 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
         for (number, (first_read, second_read)) in futures_util::future::join_all(reads).await {
             let hashes: &[Hash] = if number < 40 { &[Hash::Sha1, Hash::Sha256] } else { &[] };
             for found in [first_read, second_read] {
-                assert_eq!(comparable(&found), comparable(&credentials(hashes, number)));
+                assert_eq!(comparable_verifiers(&found), comparable_verifiers(&credentials(hashes, number)));
             }
         }
         // Read the verifiers of several mechanisms concurrently.

@@ -133,7 +133,7 @@ pub fn credentials(hashes: &[Hash], seed: u8) -> Credentials {
 type ComparableVerifier = (Hash, Vec<u8>, u32, Vec<Vec<u8>>);
 
 /// Converts credentials to a comparable form.
-pub fn comparable(credentials: &Credentials) -> Vec<ComparableVerifier> {
+pub fn comparable_verifiers(credentials: &Credentials) -> Vec<ComparableVerifier> {
     let parts = |(hash, verifier): (&Hash, &Verifier)| {
         let alternatives = verifier.alternatives.iter().flat_map(|keys| [&keys.stored_key, &keys.server_key]);
         let keys = [&verifier.stored_key, &verifier.server_key].into_iter().chain(alternatives);
