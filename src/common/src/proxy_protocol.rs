@@ -11,7 +11,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
 /// The delay before peeking again when the first bytes are still ambiguous. `peek` does not wait for more bytes.
-const PEEK_PAUSE: std::time::Duration = std::time::Duration::from_millis(20);
+const PEEK_RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(20);
 /// The longest version 1 header, by the specification.
 const V1_BYTES_MAX: usize = 107;
 /// The fixed part of a version 2 header. Its last two bytes are the length of the rest.
@@ -31,7 +31,7 @@ pub async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>
         match &first[..count] {
             b"PROX" => return read_v1(stream).await,
             [b'\r', ..] => return read_v2(stream).await,
-            b"P" | b"PR" | b"PRO" => tokio::time::sleep(PEEK_PAUSE).await,
+            b"P" | b"PR" | b"PRO" => tokio::time::sleep(PEEK_RETRY_DELAY).await,
             _ => return Ok(None),
         }
     }
@@ -41,7 +41,7 @@ async fn read_v1(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     let (mut line, mut length) = ([0; V1_BYTES_MAX], 0);
     while !line[..length].ends_with(b"\n") {
         if length == V1_BYTES_MAX {
-            return Err(invalid("the version 1 header is too long"));
+            return Err(invalid_header_error("the version 1 header is too long"));
         }
         let available = stream.peek(&mut line[length..]).await?;
         let end_of_line = line[length..length + available].iter().position(|byte| *byte == b'\n');
@@ -49,7 +49,7 @@ async fn read_v1(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
         let wanted = end_of_line.map_or(available, |at| at + 1).max(1);
         length += stream.read_exact(&mut line[length..length + wanted]).await?;
     }
-    Ok(match v1::Header::try_from(&line[..length]).map_err(invalid)?.addresses {
+    Ok(match v1::Header::try_from(&line[..length]).map_err(invalid_header_error)?.addresses {
         v1::Addresses::Tcp4(addresses) => Some(addresses.source_address.into()),
         v1::Addresses::Tcp6(addresses) => Some(addresses.source_address.into()),
         v1::Addresses::Unknown => None,
@@ -61,11 +61,11 @@ async fn read_v2(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     stream.read_exact(&mut bytes).await?;
     let rest = usize::from(u16::from_be_bytes([bytes[V2_FIXED_BYTES - 2], bytes[V2_FIXED_BYTES - 1]]));
     if !bytes.starts_with(v2::PROTOCOL_PREFIX) || rest > V2_REST_BYTES_MAX {
-        return Err(invalid("the version 2 header has a wrong signature or is too long"));
+        return Err(invalid_header_error("the version 2 header has a wrong signature or is too long"));
     }
     bytes.resize(V2_FIXED_BYTES + rest, 0);
     stream.read_exact(&mut bytes[V2_FIXED_BYTES..]).await?;
-    let header = v2::Header::try_from(&bytes[..]).map_err(invalid)?;
+    let header = v2::Header::try_from(&bytes[..]).map_err(invalid_header_error)?;
     Ok(match (header.command, header.addresses) {
         (v2::Command::Proxy, v2::Addresses::IPv4(addresses)) => Some(addresses.source_address.into()),
         (v2::Command::Proxy, v2::Addresses::IPv6(addresses)) => Some(addresses.source_address.into()),
@@ -73,7 +73,7 @@ async fn read_v2(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     })
 }
 
-fn invalid(reason: impl ToString) -> io::Error {
+fn invalid_header_error(reason: impl ToString) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.to_string())
 }
 
@@ -104,7 +104,7 @@ mod tests {
         Ok((address?.map(|address| address.to_string()), rest))
     }
 
-    fn v2(command: u8, family: u8, rest: &[u8]) -> Vec<u8> {
+    fn v2_header(command: u8, family: u8, rest: &[u8]) -> Vec<u8> {
         [v2::PROTOCOL_PREFIX, &[0x20 | command, family], &(rest.len() as u16).to_be_bytes(), rest].concat()
     }
 
@@ -116,9 +116,9 @@ mod tests {
             (b"PROXY TCP4 192.0.2.7 10.0.0.1 12345 5222\r\n".to_vec(), Some("192.0.2.7")),
             (b"PROXY TCP6 2001:db8::7 2001:db8::1 12345 5222\r\n".to_vec(), Some("2001:db8::7")),
             (b"PROXY UNKNOWN\r\n".to_vec(), None),
-            (v2(1, 0x11, &ipv4), Some("192.0.2.7")),
-            (v2(1, 0x11, &with_extension), Some("192.0.2.7")),
-            (v2(0, 0x00, &[]), None),
+            (v2_header(1, 0x11, &ipv4), Some("192.0.2.7")),
+            (v2_header(1, 0x11, &with_extension), Some("192.0.2.7")),
+            (v2_header(0, 0x00, &[]), None),
             (Vec::new(), None),
         ] {
             for piece in [1, 1000] {
@@ -135,8 +135,8 @@ mod tests {
             b"PROXY TCP4 192.0.2.7".to_vec(),
             b"PROXY".repeat(40),
             vec![b'\r'; 16],
-            v2(1, 0x11, &[1, 2, 3]),
-            v2(1, 0x11, &[0; V2_REST_BYTES_MAX + 1]),
+            v2_header(1, 0x11, &[1, 2, 3]),
+            v2_header(1, 0x11, &[0; V2_REST_BYTES_MAX + 1]),
         ] {
             assert!(read(&header, 1000).await.is_err(), "{header:?}");
         }

@@ -41,7 +41,7 @@ const DURATION_UNITS: &[(&str, u64)] = &[("d", 86_400_000), ("h", 3_600_000), ("
 const SIZE_UNITS: &[(&str, u64)] = &[("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
 /// Formats `number` in the largest unit that divides it evenly.
-fn format(number: u64, units: &[(&str, u64)]) -> String {
+fn format_with_unit(number: u64, units: &[(&str, u64)]) -> String {
     let (name, factor) = units
         .iter()
         .find(|(_, factor)| number > 0 && number.is_multiple_of(*factor))
@@ -76,7 +76,7 @@ impl TryFrom<Written> for Period {
 
 impl From<Period> for String {
     fn from(period: Period) -> String {
-        format(period.0.as_millis() as u64, DURATION_UNITS)
+        format_with_unit(period.0.as_millis() as u64, DURATION_UNITS)
     }
 }
 
@@ -103,7 +103,7 @@ impl TryFrom<Written> for Size {
 
 impl From<Size> for String {
     fn from(size: Size) -> String {
-        format(size.0, SIZE_UNITS)
+        format_with_unit(size.0, SIZE_UNITS)
     }
 }
 

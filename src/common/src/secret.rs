@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The largest file that is accepted as a secret.
-const BYTES_MAX: u64 = 64 * 1024;
+const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// Text that `Debug` hides.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,8 +28,8 @@ impl std::fmt::Debug for Hidden {
 pub fn read(path: &Path) -> Result<String, String> {
     let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| invalid(&error))? as u64 > BYTES_MAX {
+    let read = std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| invalid(&error))? as u64 > FILE_BYTES_MAX {
         return Err(invalid(&"the file is larger than 64 KiB"));
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));

@@ -32,7 +32,7 @@ pub struct TracerConfig {
 pub struct Tracer {
     config: TracerConfig,
     /// A trace is sampled if its [`Trace::random`] is at most this value.
-    threshold: u64,
+    sampling_threshold: u64,
     sampled_limit: RateLimit,
     on_demand_limit: RateLimit,
     slow_limit: RateLimit,
@@ -61,7 +61,7 @@ impl Tracer {
     pub fn new(config: TracerConfig, export: impl Fn(FinishedSpan) + Send + Sync + 'static) -> Self {
         Self {
             config,
-            threshold: (config.ratio * u64::MAX as f64) as u64,
+            sampling_threshold: (config.ratio * u64::MAX as f64) as u64,
             sampled_limit: RateLimit::default(),
             on_demand_limit: RateLimit::default(),
             slow_limit: RateLimit::default(),
@@ -78,7 +78,7 @@ impl Tracer {
     }
 
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        match random <= self.threshold && self.sampled_limit.try_acquire(now, self.config.per_second) {
+        match random <= self.sampling_threshold && self.sampled_limit.try_acquire(now, self.config.per_second) {
             true => Sampling::Ratio,
             false => Sampling::No,
         }
