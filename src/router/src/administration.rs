@@ -24,7 +24,7 @@ use crate::start::Acceptor;
 use crate::{cluster, meta};
 
 /// The maximum number of rows that one query returns.
-const ROWS_MAX: u32 = 10_000;
+const ROWS_PER_QUERY_MAX: u32 = 10_000;
 /// The router's implementation of the gRPC administration service.
 pub struct RouterAdministration {
     /// The router that is administered.
@@ -35,7 +35,7 @@ pub struct RouterAdministration {
 
 impl Router {
     fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
-        let limit = limit.min(ROWS_MAX) as usize;
+        let limit = limit.min(ROWS_PER_QUERY_MAX) as usize;
         let mut rows = Vec::new();
         for leading in self.led_shards() {
             leading.state.read(|state| {
@@ -144,7 +144,7 @@ impl Administration for RouterAdministration {
         if !self.router.engine().routes().is_host(host) {
             return Err(AdministrationError::Invalid(format!("the domain {host} is not served here")));
         }
-        let rows = self.router.store.accounts(host, after, limit.min(ROWS_MAX)).await;
+        let rows = self.router.store.accounts(host, after, limit.min(ROWS_PER_QUERY_MAX)).await;
         let rows = rows.map_err(|error| unavailable(error.to_string()))?;
         let record = |row: vesta_engine::store::AccountRecord| UserRecord {
             account: row.account,
@@ -155,7 +155,7 @@ impl Administration for RouterAdministration {
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "list sessions"))]
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError> {
-        let limit = limit.min(ROWS_MAX);
+        let limit = limit.min(ROWS_PER_QUERY_MAX);
         let mut rows = self.router.local_sessions(host, limit);
         for other in self.router.other_routers() {
             let remaining = limit - rows.len() as u32;

@@ -29,9 +29,9 @@ pub fn random_duration(shortest: Duration, longest: Duration) -> Duration {
 
 /// A random identifier of 128 bit, as 26 letters and digits.
 pub fn random_id() -> String {
-    const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
+    const BASE32_ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
     let number = u128::from_be_bytes(random());
-    (0..26).map(|at| LETTERS[(number >> (at * 5)) as usize & 31] as char).collect()
+    (0..26).map(|at| BASE32_ALPHABET[(number >> (at * 5)) as usize & 31] as char).collect()
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::router::Router;
 /// How often to check for new leaderships.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Entities per batch. Each removal costs several queries.
-const BATCH_SIZE: u32 = 100;
+const ENTITIES_PER_BATCH: u32 = 100;
 /// The pause between batches.
 const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
@@ -45,11 +45,11 @@ async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, T
     for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
-            let page = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), BATCH_SIZE).await?;
-            let is_last = page.len() < BATCH_SIZE as usize;
+            let page = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), ENTITIES_PER_BATCH).await?;
+            let is_last = page.len() < ENTITIES_PER_BATCH as usize;
             for (entity, _) in page {
                 if has_no_records(router, shards, &entity) {
-                    router.probe(entity.to_domain(), entity.clone());
+                    router.send_presence_probe(entity.to_domain(), entity.clone());
                 }
                 after = Some(entity);
             }

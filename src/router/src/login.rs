@@ -24,7 +24,7 @@ impl Router {
         question: Question,
         trace: Trace,
     ) {
-        let Ok(permit) = self.sasl_pending.clone().try_acquire_owned() else {
+        let Ok(permit) = self.sasl_pending_permits.clone().try_acquire_owned() else {
             self.metrics.count_authentication("overloaded");
             queues::AUTHENTICATION.record_overflow();
             let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
@@ -33,7 +33,7 @@ impl Router {
         let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
         let work = Box::pin(async move {
             // The semaphore is never closed.
-            let _running_permit = router.sasl_running.acquire().await;
+            let _running_permit = router.sasl_running_permits.acquire().await;
             let ports = ShardPorts::new(&leader);
             let answer = catch_panic("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
             let (answer, generation) = answer.unwrap_or((Answer::Denied(SaslCondition::TemporaryAuthFailure), None));
@@ -54,7 +54,7 @@ impl Router {
 
     /// The fill level of the queue of SASL steps, counting those that wait and those in progress.
     pub fn authentication_level(&self) -> QueueLevel {
-        QueueLevel::of(SASL_PENDING_MAX - self.sasl_pending.available_permits(), SASL_PENDING_MAX)
+        QueueLevel::of(SASL_PENDING_MAX - self.sasl_pending_permits.available_permits(), SASL_PENDING_MAX)
     }
 
     /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
@@ -66,7 +66,7 @@ impl Router {
         attempt: Box<Attempt>,
         trace: Trace,
     ) {
-        let Ok(permit) = self.sasl_pending.clone().try_acquire_owned() else {
+        let Ok(permit) = self.sasl_pending_permits.clone().try_acquire_owned() else {
             queues::AUTHENTICATION.record_overflow();
             return self.send_login_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
         };

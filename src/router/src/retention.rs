@@ -11,7 +11,7 @@ use crate::router::Router;
 
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60);
 /// Entries per batch.
-const BATCH_SIZE: u32 = 500;
+const PRUNE_BATCH_SIZE: u32 = 500;
 /// The pause between batches.
 const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
@@ -23,18 +23,18 @@ pub async fn run(router: Arc<Router>) {
         tick.tick().await;
         let routes = router.engine().routes().clone();
         for domain in routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service)) {
-            prune(&router, domain).await;
+            prune_archives(&router, domain).await;
         }
     }
 }
 
-async fn prune(router: &Router, domain: &str) {
+async fn prune_archives(router: &Router, domain: &str) {
     let is_leader = || router.active_shard_leader(shard_of(domain, router.shards())).is_some();
     while is_leader() {
-        match router.engine().prune(domain, &*router.store, clock::now(), BATCH_SIZE).await {
+        match router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await {
             Ok(deleted) => {
-                router.metrics.count_pruned(deleted);
-                if deleted < u64::from(BATCH_SIZE) {
+                router.metrics.count_pruned_entries(deleted);
+                if deleted < u64::from(PRUNE_BATCH_SIZE) {
                     return;
                 }
             }

@@ -38,8 +38,8 @@ pub struct Router {
     pub announcements: Announcements,
     /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
-    pub(crate) sasl_pending: Arc<Semaphore>,
-    pub(crate) sasl_running: Semaphore,
+    pub(crate) sasl_pending_permits: Arc<Semaphore>,
+    pub(crate) sasl_running_permits: Semaphore,
 }
 
 /// The state of the router's membership in the cluster.
@@ -90,9 +90,9 @@ fn shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
 impl Router {
     pub(crate) fn without_tasks(parts: RouterParts) -> Self {
         let (replicas, status, announcements, readiness) = Default::default();
-        let (sasl_pending, sasl_running) =
+        let (sasl_pending_permits, sasl_running_permits) =
             (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
-        Self { core: RouterCore::new(parts), replicas, status, announcements, readiness, sasl_pending, sasl_running }
+        Self { core: RouterCore::new(parts), replicas, status, announcements, readiness, sasl_pending_permits, sasl_running_permits }
     }
 
     /// Registers this node's replica of a shard.
@@ -182,7 +182,7 @@ impl Router {
     }
 
     /// Records the routers that don't answer this node, the leader of `meta`.
-    pub fn set_lost(&self, lost: BTreeSet<NodeId>) {
+    pub fn set_lost_routers(&self, lost: BTreeSet<NodeId>) {
         *self.status.lost.write() = lost;
     }
 

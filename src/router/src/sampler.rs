@@ -41,13 +41,13 @@ pub async fn run(router: Arc<Router>) {
 fn sample_queues(router: &Router) {
     let leaders = router.all_shard_leaders();
     queues::ACCOUNT.report(leaders.iter().map(|leader| leader.queue_level()).collect());
-    let (outboxes, buffers): (Vec<_>, Vec<_>) = leaders.iter().map(|leader| leader.delivery.levels()).unzip();
+    let (outboxes, buffers): (Vec<_>, Vec<_>) = leaders.iter().map(|leader| leader.delivery.queue_levels()).unzip();
     queues::OUTBOX.report(outboxes.into_iter().collect());
     queues::CSI_BUFFER.report(buffers.into_iter().collect());
-    let (stanzas, probes) = router.lanes.levels();
+    let (stanzas, probes) = router.lanes.queue_levels();
     queues::FORWARD.report(stanzas);
     queues::PRESENCE_PROBE.report(probes);
-    queues::MANAGER_LINK.report(router.managers.links().iter().map(|link| link.level()).collect());
+    queues::MANAGER_LINK.report(router.managers.links().iter().map(|link| link.queue_level()).collect());
     queues::AUTHENTICATION.report(router.authentication_level());
 }
 
@@ -102,7 +102,7 @@ async fn sample_members(router: &Router) {
             let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
             up < voters.len() && up == voters.len() / 2 + 1
         };
-        gauges.at_risk.set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
+        gauges.shards_at_risk.set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
     });
 }
 

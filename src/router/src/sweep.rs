@@ -26,7 +26,7 @@ pub async fn run(router: Arc<Router>) {
             leader.failover.sweep(now, is_full_scan);
             leader.clean_up_ended_sessions();
         }
-        router.managers.forget_lost(now, router.config.manager_grace);
+        router.managers.forget_lost_managers(now, router.config.manager_grace);
         router.metrics.sessions.set(sessions as i64);
         if is_full_scan {
             router.metrics.sessions_detached.set(detached as i64);

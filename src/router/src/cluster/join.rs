@@ -36,7 +36,7 @@ const SLOW_JOIN_THRESHOLD: Duration = Duration::from_secs(60);
 /// How often a router announces its address until `meta` has committed it.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a router checks that it still has contact with the leader of `meta`.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+const MEMBERSHIP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A router that has had no contact with `meta` for this long asks whether it still belongs to the cluster.
 const META_CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -278,7 +278,7 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool,
 /// router that was removed while unreachable would never learn of its removal.
 async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut is_recorded: bool) {
     loop {
-        tokio::time::sleep(if is_recorded { CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
+        tokio::time::sleep(if is_recorded { MEMBERSHIP_CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
         let (Some(member), Some(meta)) = (router.member(), router.meta()) else { continue };
         if is_recorded && (meta.is_leader_now() || meta.had_leader_contact_within(META_CONTACT_TIMEOUT)) {
             continue;
@@ -347,9 +347,9 @@ async fn request_admission(
     first: &str,
 ) -> Result<Option<AdmissionOutcome>, JoinError> {
     /// Maximum number of routers that one attempt contacts.
-    const HOPS_MAX: usize = 4;
+    const ADMISSION_HOPS_MAX: usize = 4;
     let mut address = first.to_owned();
-    for _ in 0..HOPS_MAX {
+    for _ in 0..ADMISSION_HOPS_MAX {
         match router.dialers.cluster.admit(&address, request.clone()).await {
             Ok(Admission::Admitted { cluster, node }) => return Ok(Some(AdmissionOutcome::Admitted((cluster, node)))),
             Ok(Admission::Redirect(Some(next))) => address = next,

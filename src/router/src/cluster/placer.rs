@@ -22,7 +22,7 @@ use crate::router::Router;
 use vesta_wire::administration::AdministrationError;
 
 /// A router that has not answered for this long gets no new shards, and another router with the same name may replace it.
-const LOST_AFTER: Duration = Duration::from_secs(10);
+const ROUTER_LOST_AFTER: Duration = Duration::from_secs(10);
 /// How long a shard is left unchanged after a leader change, while connection managers announce its sessions to the new leader.
 const LEADER_CHANGE_COOLDOWN: Duration = Duration::from_secs(2);
 /// How long a removed router still receives replication, so that it learns of its removal.
@@ -155,16 +155,16 @@ impl Placer {
         }
     }
 
-    /// Whether a router has responded within `LOST_AFTER`.
+    /// Whether a router has responded within `ROUTER_LOST_AFTER`.
     fn is_responsive(&self, node: NodeId) -> bool {
-        node == self.meta.node() || self.meta.time_since_reply(node).is_some_and(|silence| silence <= LOST_AFTER)
+        node == self.meta.node() || self.meta.time_since_reply(node).is_some_and(|silence| silence <= ROUTER_LOST_AFTER)
     }
 
-    /// Records the routers that have not answered for `LOST_AFTER`, so that replacements with the same name can be admitted.
+    /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can be admitted.
     fn record_lost_routers(&self, state: &MetaState) {
-        let is_lost = |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, LOST_AFTER);
+        let is_lost = |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
         let lost: BTreeSet<_> = state.entries().map(|entry| entry.info.node).filter(is_lost).collect();
-        self.router.set_lost(lost);
+        self.router.set_lost_routers(lost);
     }
 
     fn has_elapsed(&self, since: Instant, duration: Duration) -> bool {

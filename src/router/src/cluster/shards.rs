@@ -236,11 +236,11 @@ pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<O
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
     // Sending fails if the caller has stopped waiting, which is harmless.
-    router.spawn(async move { drop(answer.send(try_change(&node, change).await)) });
+    router.spawn(async move { drop(answer.send(try_change_shard(&node, change).await)) });
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
 
-async fn try_change(router: &Router, change: ShardChange) -> Result<Outcome, AdministrationError> {
+async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Outcome, AdministrationError> {
     let failed = |error| match error {
         ChangeError::NotLeader(_) => AdministrationError::NoLeader,
         error => AdministrationError::Unavailable(error.to_string()),

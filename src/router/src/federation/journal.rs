@@ -18,9 +18,9 @@ use super::window::{Item, State, Window};
 use crate::clock;
 use crate::routing::RoutedStanza;
 
-/// The domain of the placeholder accounts. Each one stores its queue's address under the key `ADDRESS`.
-const DOMAIN: &str = "peer-queue.invalid";
-const ADDRESS: &str = "address";
+/// The domain of the placeholder accounts. Each one stores its queue's address under the key `QUEUE_JID_KEY`.
+const PLACEHOLDER_DOMAIN: &str = "peer-queue.invalid";
+const QUEUE_JID_KEY: &str = "address";
 /// How many of the newest ids a new leader reads, to recognise retransmissions.
 const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
@@ -35,7 +35,7 @@ pub(super) struct CompletedWrite {
 
 pub(super) struct Journal {
     leader: Arc<dyn Leadership>,
-    queue: BareJid,
+    queue_jid: BareJid,
     owner: BareJid,
     is_loaded: bool,
     is_created: bool,
@@ -54,33 +54,33 @@ pub(super) async fn stored_queues(leader: &dyn Leadership) -> Result<Vec<BareJid
     leader.await_earlier_writes(&placeholder_account("")).await?;
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
-        let page = leader.peers().router.store.data_by_account(DOMAIN, ADDRESS, after.as_ref(), 1_000).await?;
+        let page = leader.peers().router.store.data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000).await?;
         let Some((last, _)) = page.last() else { return Ok(queues) };
         after = Some(last.clone());
         queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
     }
 }
 
-fn parse(entry: &StoredMessage) -> Option<(u128, Envelope)> {
+fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
     let (id, stanza) = entry.stanza.split_at_checked(32)?;
     Some((u128::from_str_radix(str::from_utf8(id).ok()?, 16).ok()?, Envelope::read_standalone(stanza).ok()?))
 }
 
-fn placeholder_account(queue: &str) -> BareJid {
-    BareJid::parse(&format!("{:032x}@{DOMAIN}", digest128(&[queue.as_bytes()]))).expect("digits are a valid localpart")
+fn placeholder_account(queue_jid: &str) -> BareJid {
+    BareJid::parse(&format!("{:032x}@{PLACEHOLDER_DOMAIN}", digest128(&[queue_jid.as_bytes()]))).expect("digits are a valid localpart")
 }
 
 impl Journal {
     pub(super) fn new(
         leader: Arc<dyn Leadership>,
-        queue: BareJid,
+        queue_jid: BareJid,
         completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
         let (owner, (is_loaded, is_created, last_id, unread_after, pending_writes, message_count)) =
-            (placeholder_account(queue.as_str()), Default::default());
+            (placeholder_account(queue_jid.as_str()), Default::default());
         Self {
             leader,
-            queue,
+            queue_jid,
             owner,
             is_loaded,
             is_created,
@@ -100,12 +100,12 @@ impl Journal {
     /// Whether a message with this id was stored recently.
     pub(super) fn contains(&self, id: u128) -> bool {
         let recent = &self.leader.peers().recent;
-        recent.newest(recent.hash_key((&self.queue, id))) == Some(1)
+        recent.newest(recent.hash_key((&self.queue_jid, id))) == Some(1)
     }
 
     pub(super) fn set_stored(&self, id: u128, is_stored: bool) {
         let recent = &self.leader.peers().recent;
-        recent.record_latest(recent.hash_key((&self.queue, id)), is_stored.into());
+        recent.record_latest(recent.hash_key((&self.queue_jid, id)), is_stored.into());
     }
 
     async fn load(&mut self) -> Result<(), StoreError> {
@@ -135,7 +135,7 @@ impl Journal {
             let page = self.read_page(after).await?;
             let Some(last) = page.last() else { break };
             after = last.id;
-            page.iter().filter_map(parse).for_each(|(_, stanza)| usage.add(&stanza));
+            page.iter().filter_map(parse_stored_message).for_each(|(_, stanza)| usage.add(&stanza));
         }
         Ok(usage)
     }
@@ -148,7 +148,7 @@ impl Journal {
     }
 
     /// Loads the queue's state and creates its placeholder account. Must succeed before [`Journal::append`] is called.
-    pub(super) async fn prepare(&mut self) -> Result<(), StoreError> {
+    pub(super) async fn load_and_create_account(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_created {
             let (store, fence) = (&self.leader.peers().router.store, self.leader.peers().fence);
@@ -157,7 +157,7 @@ impl Journal {
                 .write(
                     fence,
                     &self.owner,
-                    vec![Change::DataPut { key: ADDRESS.into(), value: self.queue.to_string().into() }],
+                    vec![Change::DataPut { key: QUEUE_JID_KEY.into(), value: self.queue_jid.to_string().into() }],
                 )
                 .await?;
             self.is_created = true;
@@ -175,7 +175,7 @@ impl Journal {
             self.usage.add(&routed.stanza);
             let mut content = format!("{id:032x}").into_bytes();
             routed.stanza.write_standalone(&mut content);
-            let (peer, ingress, stanza) = (self.queue.clone().into(), Some(DedupHash(id)), content.into());
+            let (peer, ingress, stanza) = (self.queue_jid.clone().into(), Some(DedupHash(id)), content.into());
             changes.push(Change::Log(MessageEntry {
                 id: self.last_id,
                 peer,
@@ -201,7 +201,7 @@ impl Journal {
     }
 
     /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
-    pub(super) async fn fill(&mut self, window: &mut Window) -> Result<bool, StoreError> {
+    pub(super) async fn fill_window(&mut self, window: &mut Window) -> Result<bool, StoreError> {
         self.load().await?;
         let Some(after) = self.unread_after.filter(|_| window.has_capacity()) else { return Ok(false) };
         let page = self.read_page(after).await?;
@@ -210,8 +210,8 @@ impl Journal {
                 return Ok(true);
             }
             self.unread_after = Some(entry.id);
-            let Some((id, stanza)) = parse(entry) else {
-                tracing::error!(queue = %self.queue, "deleted an unreadable message from a peer's queue; check the database");
+            let Some((id, stanza)) = parse_stored_message(entry) else {
+                tracing::error!(queue = %self.queue_jid, "deleted an unreadable message from a peer's queue; check the database");
                 self.delete_messages(vec![(entry.id, entry.id)], 1);
                 continue;
             };
@@ -233,12 +233,12 @@ impl Journal {
         if self.message_count == 0 {
             self.usage = Usage::default();
         }
-        let (changes, queue) =
-            (ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(), self.queue.clone());
+        let (changes, queue_jid) =
+            (ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(), self.queue_jid.clone());
         let done = move |outcome| match outcome {
             Ok(()) | Err(StoreError::Fenced) => {}
             Err(error) => {
-                tracing::warn!(%queue, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
+                tracing::warn!(queue = %queue_jid, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
             }
         };
         self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));

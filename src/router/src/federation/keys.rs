@@ -12,9 +12,9 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
-pub(super) async fn stream_key(router: &RouterCore, queue: &BareJid, stream_id: &str) -> Result<String, StoreError> {
-    let Some(local) = queue.local() else {
-        let secret = router.engine().settings().peers.components.get(queue.domain()).cloned();
+pub(super) async fn stream_key(router: &RouterCore, queue_jid: &BareJid, stream_id: &str) -> Result<String, StoreError> {
+    let Some(local) = queue_jid.local() else {
+        let secret = router.engine().settings().peers.components.get(queue_jid.domain()).cloned();
         return Ok(secret
             .map(|secret| hex(&Hash::Sha1.of(&[stream_id.as_bytes(), secret.expose()].concat())))
             .unwrap_or_default());
@@ -22,7 +22,7 @@ pub(super) async fn stream_key(router: &RouterCore, queue: &BareJid, stream_id: 
     let mut new_secret = [0; 32];
     aws_lc_rs::rand::fill(&mut new_secret).expect("the process has a source of randomness");
     let secret = router.store.deployment_secret("dialback", new_secret).await?;
-    Ok(dialback_key(secret.expose(), queue.domain(), local, stream_id))
+    Ok(dialback_key(secret.expose(), queue_jid.domain(), local, stream_id))
 }
 
 /// Computes a dialback key (XEP-0185 §2). A domain has no spaces, so the fields cannot be confused (T54).

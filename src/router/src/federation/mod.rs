@@ -46,7 +46,7 @@ pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 /// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
 const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, share: 512 };
 /// Capacity of the event channel of one queue's task.
-const EVENTS_MAX: usize = 16_384;
+const PENDING_EVENTS_MAX: usize = 16_384;
 
 /// The status of a peer's queue, for administrators.
 #[derive(Clone, Debug, Default)]
@@ -96,13 +96,13 @@ pub trait Leadership: Send + Sync {
     /// Runs a task, which is cancelled when the router stops.
     fn run_task(&self, task: BoxFuture<'static, ()>);
     /// Since when the leader has had a quorum.
-    fn has_quorum_since(&self) -> Instant;
+    fn quorum_held_since(&self) -> Instant;
     /// The deduplication key of an ingress id.
     fn dedup_key_of(&self, ingress: IngressId) -> DedupHash;
     /// Waits until no write of an earlier leader can still arrive.
     fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Waits until none of an earlier leader's writes can still reach the database.
-    fn retry_later(self: Arc<Self>, queue: &BareJid, routed: RoutedStanza);
+    fn retry_later(self: Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
     fn forward_to_next_leader(&self, routed: RoutedStanza);
 }
@@ -116,8 +116,8 @@ pub struct Peers {
     /// The shard's deduplication window.
     recent: Arc<DedupTable>,
     queues: Mutex<BTreeMap<BareJid, QueueHandle>>,
-    by_sender: Pool<String>,
-    by_domain: Pool<String>,
+    queue_permits_by_sender: Pool<String>,
+    queue_permits_by_domain: Pool<String>,
 }
 
 impl Peers {
@@ -128,26 +128,26 @@ impl Peers {
             ended,
             recent,
             queues: Mutex::default(),
-            by_sender: Pool::new(QUEUE_BUDGET),
-            by_domain: Pool::new(QUEUE_BUDGET),
+            queue_permits_by_sender: Pool::new(QUEUE_BUDGET),
+            queue_permits_by_domain: Pool::new(QUEUE_BUDGET),
         }
     }
 
     pub fn statuses(&self) -> Vec<(BareJid, PeerStatus)> {
         let statuses =
-            self.queues.lock().iter().map(|(queue, it)| (queue.clone(), it.status.lock().clone())).collect::<Vec<_>>();
+            self.queues.lock().iter().map(|(queue_jid, it)| (queue_jid.clone(), it.status.lock().clone())).collect::<Vec<_>>();
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 
     /// Takes the per-sender and per-domain permits for a new queue. Queues that belong to components, that an administrator opens, or that
     /// are recovered from an earlier leader count against no sender or domain.
-    fn try_take_permits(&self, queue: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
-        let counts_against_quota = queue.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
+    fn try_take_permits(&self, queue_jid: &BareJid, event: &Event) -> Option<[Permit<String>; 2]> {
+        let counts_against_quota = queue_jid.local().is_some() && !matches!(event, Event::Dial | Event::Wake);
         let sender = if let Event::Stanza(routed) = event { routed.stanza.from.as_ref() } else { None };
         let sender = sender.filter(|_| counts_against_quota).map(|sender| sender.bare_str().to_owned());
-        let last_labels = queue.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
-        let parent = counts_against_quota.then(|| queue.domain()[last_labels..].to_owned());
-        Some([self.by_sender.try_take(sender, 1)?, self.by_domain.try_take(parent, 1)?])
+        let last_labels = queue_jid.domain().rmatch_indices('.').nth(1).map_or(0, |(dot, _)| dot + 1);
+        let parent = counts_against_quota.then(|| queue_jid.domain()[last_labels..].to_owned());
+        Some([self.queue_permits_by_sender.try_take(sender, 1)?, self.queue_permits_by_domain.try_take(parent, 1)?])
     }
 }
 
@@ -157,17 +157,17 @@ impl dyn Leadership {
     }
 
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
-    fn try_dispatch(self: &Arc<Self>, queue: &BareJid, event: Event) -> Result<(), Box<Event>> {
+    fn try_dispatch(self: &Arc<Self>, queue_jid: &BareJid, event: Event) -> Result<(), Box<Event>> {
         let (mut queues, event) = (self.peers().queues.lock(), Box::new(event));
-        if !queues.contains_key(queue)
+        if !queues.contains_key(queue_jid)
             && !self.peers().ended.is_cancelled()
-            && let Some(_permits) = self.peers().try_take_permits(queue, &event)
+            && let Some(_permits) = self.peers().try_take_permits(queue_jid, &event)
         {
-            let ((events, receiver), status) = (mpsc::channel(EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
-            self.spawn_task(task::run(self.clone(), queue.clone(), receiver, status.clone()));
-            queues.insert(queue.clone(), QueueHandle { events, status, _permits });
+            let ((events, receiver), status) = (mpsc::channel(PENDING_EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
+            self.spawn_task(task::run(self.clone(), queue_jid.clone(), receiver, status.clone()));
+            queues.insert(queue_jid.clone(), QueueHandle { events, status, _permits });
         }
-        match queues.get(queue) {
+        match queues.get(queue_jid) {
             Some(handle) => handle.events.try_send(event).map_err(mpsc::error::TrySendError::into_inner),
             None => Err(event),
         }
@@ -186,36 +186,36 @@ impl dyn Leadership {
         }
     }
 
-    fn dispatch(self: &Arc<Self>, queue: &BareJid, event: Event) {
-        if let Err(event) = self.try_dispatch(queue, event) {
+    fn dispatch(self: &Arc<Self>, queue_jid: &BareJid, event: Event) {
+        if let Err(event) = self.try_dispatch(queue_jid, event) {
             self.reject_event(*event);
         }
     }
 
-    pub fn send(self: &Arc<Self>, queue: &BareJid, routed: RoutedStanza) {
+    pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
         // An older router would discard the queue if it became the leader.
         if self.peers().router.feature_level() < PEERS_VERSION {
             return self.peers().router.fail(routed, &Condition::RemoteServerNotFound.into());
         }
-        self.dispatch(queue, Event::Stanza(routed));
+        self.dispatch(queue_jid, Event::Stanza(routed));
     }
 
     /// Serves a connection manager's call. Returns a peer's stanzas, which the leader must route before it replies.
-    pub fn serve(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) -> Option<(Caller, Batch)> {
+    pub fn serve(self: &Arc<Self>, queue_jid: &BareJid, caller: Caller, call: PeerCall) -> Option<(Caller, Batch)> {
         match call {
-            PeerCall::Poll(poll) => self.dispatch(queue, Event::Poll(caller, poll)),
+            PeerCall::Poll(poll) => self.dispatch(queue_jid, Event::Poll(caller, poll)),
             PeerCall::Failed { steps, is_permanent } => {
-                self.dispatch(queue, Event::Failed { steps, is_permanent });
+                self.dispatch(queue_jid, Event::Failed { steps, is_permanent });
                 caller.reply(PeerReply::default());
             }
             PeerCall::Submit { stanzas, authentication } => {
-                self.dispatch(queue, Event::Submitted(authentication));
+                self.dispatch(queue_jid, Event::Submitted(authentication));
                 return Some((caller, stanzas));
             }
             PeerCall::Key(stream_id) => {
-                let (leader, queue) = (self.clone(), queue.clone());
+                let (leader, queue_jid) = (self.clone(), queue_jid.clone());
                 self.spawn_task(async move {
-                    match keys::stream_key(&leader.peers().router, &queue, &stream_id).await {
+                    match keys::stream_key(&leader.peers().router, &queue_jid, &stream_id).await {
                         Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
                         // The store logs its own outages.
                         Err(_) => caller.redirect(leader.peers()),
@@ -244,22 +244,22 @@ impl dyn Leadership {
                             Err(_) => tokio::time::sleep(Duration::from_secs(2)).await,
                         }
                     };
-                    let own = queues.iter().filter(|queue| {
-                        shard_of(queue.as_str(), leader.peers().router.shards()) == ShardId(leader.peers().fence.shard)
+                    let own = queues.iter().filter(|queue_jid| {
+                        shard_of(queue_jid.as_str(), leader.peers().router.shards()) == ShardId(leader.peers().fence.shard)
                     });
-                    own.for_each(|queue| leader.dispatch(queue, Event::Wake));
+                    own.for_each(|queue_jid| leader.dispatch(queue_jid, Event::Wake));
                 })
                 .map(drop),
         );
     }
 
-    pub fn dial(self: &Arc<Self>, queue: &BareJid) {
+    pub fn dial(self: &Arc<Self>, queue_jid: &BareJid) {
         // Update the status immediately, so that an earlier attempt's result is not mistaken for this attempt's.
         if let Some(mut status) =
-            self.peers().queues.lock().get(queue).map(|it| it.status.lock()).filter(|it| it.state != "connected")
+            self.peers().queues.lock().get(queue_jid).map(|it| it.status.lock()).filter(|it| it.state != "connected")
         {
             status.state = "connecting";
         }
-        self.dispatch(queue, Event::Dial);
+        self.dispatch(queue_jid, Event::Dial);
     }
 }

@@ -28,16 +28,16 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// A stream that has not polled for this long, or an attempt to connect that takes this long, is abandoned.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(100);
-/// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_MAX_WITH_TRAFFIC`.
-const RETRY_MAX: Duration = Duration::from_secs(120);
-const RETRY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
+/// The longest delay between attempts to connect. New traffic shortens the delay to `RETRY_DELAY_MAX_WITH_TRAFFIC`.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
+const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
-const INSTANCES_MAX: usize = 256;
+const COMPONENT_INSTANCES_MAX: usize = 256;
 /// How long an unstored stanza may wait for a stream before it is bounced.
 const UNSTORED_TIMEOUT_MS: u64 = 120_000;
 /// How many expired messages are bounced per tick, so that their errors do not overflow the senders' queues.
-const BOUNCES_MAX: usize = 256;
+const BOUNCES_PER_TICK_MAX: usize = 256;
 /// How long an empty queue without a stream is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -60,7 +60,7 @@ struct Stream {
     lease: u64,
     /// The number of the last batch sent to this stream.
     batch: u64,
-    acknowledged: u64,
+    last_acked_batch: u64,
     manager: Arc<ManagerHandle>,
     authentication: Arc<str>,
     polled_at: Instant,
@@ -69,20 +69,20 @@ struct Stream {
 
 struct QueueTask {
     leader: Arc<dyn Leadership>,
-    queue: BareJid,
+    queue_jid: BareJid,
     window: Window,
     journal: Journal,
     streams: Vec<Stream>,
-    dialing: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
+    pending_dial: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
     wants_dial: bool,
     /// Consecutive connection attempts after which the peer acknowledged nothing.
     consecutive_failures: u32,
     /// When the last attempt failed or the last stream ended.
-    lost_at: Instant,
+    disconnected_at: Instant,
     retry_at: Instant,
     /// Messages that were queued before this time are bounced, because the peer does not exist.
     bounce_queued_before: u64,
-    active_at: Instant,
+    last_active_at: Instant,
     ticked_at: Instant,
     incoming: Option<Arc<str>>,
     steps: Arc<str>,
@@ -90,30 +90,30 @@ struct QueueTask {
 
 pub(super) async fn run(
     leader: Arc<dyn Leadership>,
-    queue: BareJid,
+    queue_jid: BareJid,
     mut events: mpsc::Receiver<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
 ) {
     let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::instant());
     let mut task = QueueTask {
-        journal: Journal::new(leader.clone(), queue.clone(), sender),
-        lost_at: leader.has_quorum_since(),
+        journal: Journal::new(leader.clone(), queue_jid.clone(), sender),
+        disconnected_at: leader.quorum_held_since(),
         leader: leader.clone(),
-        queue,
+        queue_jid,
         window: Window::default(),
         streams: Vec::new(),
-        dialing: None,
+        pending_dial: None,
         wants_dial: false,
         consecutive_failures: 0,
         retry_at: now,
         bounce_queued_before: 0,
-        active_at: now,
+        last_active_at: now,
         ticked_at: now,
         incoming: None,
         steps: Arc::default(),
     };
     while !leader.peers().ended.is_cancelled() {
-        let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.dialing.is_none();
+        let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.pending_dial.is_none();
         let (mut new_events, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
@@ -129,10 +129,10 @@ pub(super) async fn run(
         Box::pin(task.advance()).await;
         *status.lock() = task.status();
         let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest().is_none();
-        if is_idle && clock::instant() > task.active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
+        if is_idle && clock::instant() > task.last_active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
             let mut queues = leader.peers().queues.lock();
             if events.is_empty() {
-                queues.remove(&task.queue);
+                queues.remove(&task.queue_jid);
                 return;
             }
         }
@@ -149,17 +149,17 @@ pub(super) async fn run(
     }
 }
 
-fn random() -> u128 {
+fn random_u128() -> u128 {
     digest128(&[clock::random_id().as_bytes()])
 }
 
 impl QueueTask {
     fn is_component(&self) -> bool {
-        self.queue.local().is_none()
+        self.queue_jid.local().is_none()
     }
 
     fn is_absent_component(&self) -> bool {
-        self.is_component() && self.streams.is_empty() && clock::instant() > self.lost_at + COMPONENT_GRACE
+        self.is_component() && self.streams.is_empty() && clock::instant() > self.disconnected_at + COMPONENT_GRACE
     }
 
     /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context.
@@ -178,9 +178,9 @@ impl QueueTask {
 
     async fn handle(&mut self, event: Event) {
         let now = clock::instant();
-        self.active_at = now;
+        self.last_active_at = now;
         if matches!(event, Event::Stanza(_) | Event::Submitted(_)) {
-            self.retry_at = self.retry_at.min(self.lost_at + RETRY_MAX_WITH_TRAFFIC);
+            self.retry_at = self.retry_at.min(self.disconnected_at + RETRY_DELAY_MAX_WITH_TRAFFIC);
         }
         match event {
             Event::Stanza(routed) => self.enqueue(routed).await,
@@ -200,7 +200,7 @@ impl QueueTask {
         if self.is_absent_component() {
             return self.refuse(routed, &component_absent_error());
         }
-        if is_stored && let Err(error) = Box::pin(self.journal.prepare()).await {
+        if is_stored && let Err(error) = Box::pin(self.journal.load_and_create_account()).await {
             return self.handle_store_error(routed, error);
         }
         if !if is_stored { self.has_room_to_store(&routed.stanza) } else { self.window.admits_unstored(&routed.stanza) }
@@ -217,7 +217,7 @@ impl QueueTask {
             digest128(&[&dedup_key.to_be_bytes(), stanza.to.as_ref().map_or("", |to| to.as_str()).as_bytes()])
         };
         if !is_stored {
-            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random, id));
+            let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random_u128, id));
             self.window.push(Item {
                 queued: QueuedStanza { id, position: 0, stanza: routed.stanza },
                 queued_at: clock::now(),
@@ -225,7 +225,7 @@ impl QueueTask {
             });
             return routed.guard.done();
         }
-        let id = dedup_key.map_or_else(random, id);
+        let id = dedup_key.map_or_else(random_u128, id);
         self.journal.append(routed, id, &mut self.window);
     }
 
@@ -244,7 +244,7 @@ impl QueueTask {
         match error {
             // Dropping the ack guard makes the lane retransmit the stanza to the next leader.
             StoreError::Fenced if routed.guard.will_be_retransmitted() => {}
-            StoreError::Fenced => self.leader.clone().retry_later(&self.queue, routed),
+            StoreError::Fenced => self.leader.clone().retry_later(&self.queue_jid, routed),
             error => self.refuse(routed, &error.into()),
         }
     }
@@ -280,8 +280,8 @@ impl QueueTask {
         if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream) {
             let stream = &mut self.streams[at];
             let (is_current, has_received_all_batches) = (stream.lease == poll.lease, stream.batch == poll.received);
-            if is_current && poll.acknowledged > stream.acknowledged {
-                (stream.acknowledged, self.consecutive_failures) = (poll.acknowledged, 0);
+            if is_current && poll.acknowledged > stream.last_acked_batch {
+                (stream.last_acked_batch, self.consecutive_failures) = (poll.acknowledged, 0);
                 let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
                 let sent = self.remove(is_done);
                 self.leader.peers().router.metrics.peers.count("sent", sent.len());
@@ -301,28 +301,28 @@ impl QueueTask {
                 self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &oversized.stanza));
             }
         }
-        if poll.is_closed || self.streams.len() >= if self.is_component() { INSTANCES_MAX } else { 1 } {
+        if poll.is_closed || self.streams.len() >= if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 } {
             return caller.reply(PeerReply::default());
         }
-        let (lease, manager, polled_at) = (random() as u64 | 1, caller.manager.clone(), clock::instant());
+        let (lease, manager, polled_at) = (random_u128() as u64 | 1, caller.manager.clone(), clock::instant());
         let Poll { stream: id, authentication, steps, .. } = poll;
         self.streams.push(Stream {
             id,
             lease,
             batch: 0,
-            acknowledged: 0,
+            last_acked_batch: 0,
             manager,
             authentication,
             polled_at,
             pending_poll: None,
         });
-        (self.steps, self.dialing, self.wants_dial, self.bounce_queued_before) = (steps, None, false, 0);
+        (self.steps, self.pending_dial, self.wants_dial, self.bounce_queued_before) = (steps, None, false, 0);
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
         let largest = self.window.requeue_unacked(self.streams.remove(at).id);
-        self.lost_at = clock::instant();
+        self.disconnected_at = clock::instant();
         if largest.is_some() {
             self.back_off();
         }
@@ -337,17 +337,17 @@ impl QueueTask {
     }
 
     fn back_off(&mut self) {
-        self.lost_at = clock::instant();
-        self.retry_at = self.lost_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_MAX);
+        self.disconnected_at = clock::instant();
+        self.retry_at = self.disconnected_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_DELAY_MAX);
         self.consecutive_failures += 1;
     }
 
     fn handle_dial_failure(&mut self, steps: Arc<str>, is_permanent: bool) {
         let cause = steps.lines().last().unwrap_or_default();
         if self.consecutive_failures == 0 {
-            tracing::info!(queue = %self.queue, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
+            tracing::info!(queue = %self.queue_jid, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
         }
-        (self.steps, self.dialing, self.wants_dial) = (steps, None, false);
+        (self.steps, self.pending_dial, self.wants_dial) = (steps, None, false);
         self.back_off();
         if is_permanent {
             self.bounce_queued_before = clock::now().0 + 1;
@@ -373,14 +373,14 @@ impl QueueTask {
     async fn advance(&mut self) {
         let now = clock::instant();
         if !self.leader.peers().router.store.is_away()
-            && let Err(error) = self.journal.fill(&mut self.window).await
+            && let Err(error) = self.journal.fill_window(&mut self.window).await
         {
-            tracing::debug!(queue = %self.queue, %error, "cannot read a peer's queue; retrying");
+            tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's queue; retrying");
         }
         self.drop_lost_streams();
         if now >= self.ticked_at + TICK_INTERVAL {
             self.ticked_at = now;
-            self.expire();
+            self.expire_stanzas();
         }
         // Rendezvous hashing keeps a sender at one instance of a component while others come and go.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
@@ -390,10 +390,10 @@ impl QueueTask {
         };
         for stream in self.streams.iter_mut().filter(|stream| stream.pending_poll.is_some()) {
             let stanzas =
-                self.window.take(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
+                self.window.take_batch(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
             stream.batch += u64::from(!stanzas.is_empty());
             let is_due = now
-                >= stream.polled_at + if stream.acknowledged < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
+                >= stream.polled_at + if stream.last_acked_batch < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
                 caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
             }
@@ -401,7 +401,7 @@ impl QueueTask {
         self.dial(now);
     }
 
-    fn expire(&mut self) {
+    fn expire_stanzas(&mut self) {
         let (now, timeout) =
             (clock::now().0, self.leader.peers().router.engine().settings().peers.queue_timeout.as_millis() as u64);
         let (error, refused_until) = match self.bounce_queued_before {
@@ -411,7 +411,7 @@ impl QueueTask {
             }
             _ => (unreachable_error(), 0),
         };
-        let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_MAX);
+        let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_PER_TICK_MAX);
         self.bounce(&error, |item| {
             let timeout = if item.queued.position > 0 { timeout } else { UNSTORED_TIMEOUT_MS };
             let is_late = remaining > 0
@@ -422,7 +422,7 @@ impl QueueTask {
     }
 
     fn dial(&mut self, now: Instant) {
-        if self.dialing.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
+        if self.pending_dial.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
             self.back_off();
         }
         let is_needed =
@@ -430,7 +430,7 @@ impl QueueTask {
         if !is_needed
             || self.is_component()
             || !self.streams.is_empty()
-            || self.dialing.is_some()
+            || self.pending_dial.is_some()
             || now < self.retry_at
         {
             return;
@@ -441,12 +441,12 @@ impl QueueTask {
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {
-            Some(_) => quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dials.try_take(quota_key, 1)),
-            None => self.leader.peers().router.peer_dials.try_take(None, 1),
+            Some(_) => quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dial_permits.try_take(quota_key, 1)),
+            None => self.leader.peers().router.peer_dial_permits.try_take(None, 1),
         };
-        if let Some((manager, permit)) = managers.get((random() % managers.len().max(1) as u128) as usize).zip(permit) {
-            manager.send(ToManager::Dial(self.queue.clone()));
-            self.dialing = Some((manager.clone(), now, permit));
+        if let Some((manager, permit)) = managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit) {
+            manager.send(ToManager::Dial(self.queue_jid.clone()));
+            self.pending_dial = Some((manager.clone(), now, permit));
         }
     }
 
@@ -454,7 +454,7 @@ impl QueueTask {
         PeerStatus {
             state: match () {
                 () if !self.streams.is_empty() => "connected",
-                () if self.wants_dial || (self.dialing.is_some() && self.consecutive_failures == 0) => "connecting",
+                () if self.wants_dial || (self.pending_dial.is_some() && self.consecutive_failures == 0) => "connecting",
                 () if self.consecutive_failures > 0 || self.is_component() => "failing",
                 () => "idle",
             },

@@ -10,10 +10,10 @@ use vesta_xmpp::Envelope;
 use super::usage::{QueueSize, Usage};
 
 /// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
-const STORED_MAX: (usize, usize) = (4_096, 2 << 20);
+const STORED_STANZAS_AND_BYTES_MAX: (usize, usize) = (4_096, 2 << 20);
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
-const UNSTORED_MAX: QueueSize = QueueSize { stanzas: 32_768, bytes: 16 << 20 };
-const BATCH_MAX: (usize, usize) = (512, 512 << 10);
+const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanzas: 32_768, bytes: 16 << 20 };
+const BATCH_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
@@ -54,11 +54,11 @@ impl Window {
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
     pub(super) fn has_capacity(&self) -> bool {
         let QueueSize { stanzas, bytes } = self.unstored.total;
-        self.items.len() - (stanzas as usize) < STORED_MAX.0 && self.bytes - (bytes as usize) < STORED_MAX.1
+        self.items.len() - (stanzas as usize) < STORED_STANZAS_AND_BYTES_MAX.0 && self.bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
     }
 
     pub(super) fn admits_unstored(&self, stanza: &Envelope) -> bool {
-        self.unstored.admits(stanza, UNSTORED_MAX)
+        self.unstored.admits(stanza, UNSTORED_SIZE_MAX)
     }
 
     pub(super) fn push(&mut self, item: Item) {
@@ -76,7 +76,7 @@ impl Window {
     }
 
     /// Returns the next batch of ready stanzas that match `is_for_stream`, and marks them as sent on `stream`.
-    pub(super) fn take(
+    pub(super) fn take_batch(
         &mut self,
         stream: u64,
         batch: u64,
@@ -89,7 +89,7 @@ impl Window {
             item.state = State::Sent { stream, batch };
             bytes += item.queued.stanza.weight();
             taken.push(item.queued.clone());
-            if taken.len() == BATCH_MAX.0 || bytes >= BATCH_MAX.1 {
+            if taken.len() == BATCH_STANZAS_AND_BYTES_MAX.0 || bytes >= BATCH_STANZAS_AND_BYTES_MAX.1 {
                 break;
             }
         }
@@ -159,11 +159,11 @@ mod tests {
     #[test]
     fn message_being_written_blocks_later_stanzas() {
         let mut window = window(&[(1, State::Ready), (2, State::Writing), (0, State::Ready)]);
-        assert_eq!(positions(window.take(7, 1, |_| true)), [1]);
+        assert_eq!(positions(window.take_batch(7, 1, |_| true)), [1]);
         window.mark_written(2);
-        assert_eq!(positions(window.take(7, 2, |_| true)), [2, 0]);
+        assert_eq!(positions(window.take_batch(7, 2, |_| true)), [2, 0]);
         window.requeue_unacked(7);
-        assert_eq!(positions(window.take(8, 1, |_| true)), [1, 2, 0]);
+        assert_eq!(positions(window.take_batch(8, 1, |_| true)), [1, 2, 0]);
     }
 
     #[test]

@@ -10,9 +10,9 @@ use vesta_xmpp::{BareJid, Element, Envelope, FullJid, ns};
 
 use crate::clock;
 
-const ACCOUNTS_MAX: usize = 32;
-const STANZAS_MAX: usize = 200;
-const ELEMENTS_MAX: usize = 40;
+const TRACED_ACCOUNTS_MAX: usize = 32;
+const STANZAS_PER_TRACE_MAX: usize = 200;
+const ELEMENTS_PER_STANZA_MAX: usize = 40;
 /// How long a trace can be read after it has ended.
 const RETENTION: Duration = Duration::from_secs(600);
 
@@ -47,7 +47,7 @@ impl Tap {
     pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
         traces.retain(|_, trace| now < trace.ends_at + RETENTION);
-        if traces.len() >= ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
+        if traces.len() >= TRACED_ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
         }
         traces.entry(account.to_string()).or_insert(Trace { ends_at: now, stanzas: VecDeque::new() }).ends_at =
@@ -71,19 +71,19 @@ impl Tap {
         let (mut traces, now) = (self.traces.lock(), clock::instant());
         self.is_active.store(traces.values().any(|trace| now < trace.ends_at), Ordering::Relaxed);
         let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.ends_at) else { return };
-        if trace.stanzas.len() == STANZAS_MAX {
+        if trace.stanzas.len() == STANZAS_PER_TRACE_MAX {
             trace.stanzas.pop_front();
         }
         trace.stanzas.push_back(TracedStanza {
             at: clock::now(),
             session: session.clone(),
             is_from_client,
-            xml: redacted(stanza),
+            xml: to_redacted_xml(stanza),
         });
     }
 }
 
-fn redacted(stanza: &Envelope) -> String {
+fn to_redacted_xml(stanza: &Envelope) -> String {
     fn copy_structure(element: &Element, budget: &mut usize) -> Element {
         let mut copy = Element::new(element.namespace(), element.name());
         for child in element.children() {
@@ -94,7 +94,7 @@ fn redacted(stanza: &Envelope) -> String {
         if element.text().trim().is_empty() { copy } else { copy.with_text("…") }
     }
     let Ok(element) = stanza.to_element() else { return String::new() };
-    let mut copy = copy_structure(&element, &mut { ELEMENTS_MAX });
+    let mut copy = copy_structure(&element, &mut { ELEMENTS_PER_STANZA_MAX });
     for name in ["from", "to", "type", "id"] {
         copy = copy.with_optional(name, element.attribute(name));
     }

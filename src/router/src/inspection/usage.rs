@@ -8,7 +8,7 @@ use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, MessageType, StanzaType};
 /// The number of locks over which the shards' counts are split, to reduce contention.
 const LOCK_STRIPES: usize = 16;
 /// The maximum number of keys in one map (P7). Further keys are not counted.
-const KEYS_MAX: usize = 16_384;
+const KEYS_PER_MAP_MAX: usize = 16_384;
 
 /// The counts of one period.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ pub struct Usage([Mutex<Counts>; LOCK_STRIPES]);
 fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
     if let Some(count) = map.get_mut(key) {
         *count += 1;
-    } else if map.len() < KEYS_MAX {
+    } else if map.len() < KEYS_PER_MAP_MAX {
         map.insert(key.into(), 1);
     }
 }

@@ -24,7 +24,7 @@ use crate::shard::delivery::{Announcement, Arrival, SessionProgress};
 use crate::shard::failover::{Event, ResumeRequest};
 use crate::shard::leader::{ShardLeader, Work};
 
-const READ_BATCH: usize = 256;
+const FRAMES_PER_READ: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<String>) {
     let Some(ToRouter::Hello { manager, version }) = link.receiver.recv().await else {
@@ -93,7 +93,7 @@ impl Drop for AttachedLink<'_> {
         let mut leaders = self.router.all_shard_leaders();
         leaders.retain(|leader| leader.delivery.link_lost(&self.handle, &in_flight));
         for lost in in_flight {
-            match leaders.iter().any(|leader| leader.delivery.has_sent(&lost)) {
+            match leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
                 true => lost.guard.done(),
                 false => self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard),
             }
@@ -126,8 +126,8 @@ async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
 }
 
 async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
-    let mut frames = Vec::with_capacity(READ_BATCH);
-    while receiver.recv_many(&mut frames, READ_BATCH).await > 0 {
+    let mut frames = Vec::with_capacity(FRAMES_PER_READ);
+    while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 {
         handle.begin_batch();
         for frame in frames.drain(..) {
             handle_frame(router, handle, frame);
@@ -196,7 +196,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::State { session, epoch, state, is_repeated } => {
             let Some(leader) = router.any_shard_leader(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
-            if leader.delivery.set_state(session.number, epoch, state, is_repeated) {
+            if leader.delivery.set_client_state(session.number, epoch, state, is_repeated) {
                 leader.failover.refresh_presence(key);
             }
             let activity = if state == ClientState::Active { Activity::Active } else { Activity::Inactive };

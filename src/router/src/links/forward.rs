@@ -46,7 +46,7 @@ struct Peer {
     /// Whether a failure to connect to this router has already been logged.
     is_failure_logged: bool,
     broadcast_copies: BroadcastCopyCounter,
-    last_number: u64,
+    last_frame_number: u64,
     /// The shard of each unanswered frame, by frame number.
     in_flight: HashMap<u64, ShardId>,
 }
@@ -106,7 +106,7 @@ impl Forwarder {
             }
             return SendOutcome::Blocked;
         };
-        let number = peer.last_number + 1;
+        let number = peer.last_frame_number + 1;
         let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
         let is_sent = self.lanes.with_lane(shard, |lane| {
             let is_restart = lane.needs_restart_flag(node);
@@ -129,9 +129,9 @@ impl Forwarder {
         if !is_sent {
             return SendOutcome::Blocked;
         }
-        peer.last_number = number;
+        peer.last_frame_number = number;
         peer.in_flight.insert(number, shard);
-        self.router.metrics.count_forwarded();
+        self.router.metrics.count_forwarded_stanza();
         SendOutcome::Dispatched
     }
 
@@ -220,7 +220,7 @@ impl Forwarder {
     fn tick(&mut self, now: Instant) {
         self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.expire(shard, now));
         self.flush_all();
-        self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.probe(from, to));
+        self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.send_presence_probe(from, to));
     }
 
     fn expire(&self, shard: ShardId, now: Instant) {

@@ -16,7 +16,7 @@ use crate::routing::forward_replies::ForwardReplies;
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 use crate::shard::leader::{SubmitError, Work};
 
-const READ_BATCH: usize = 256;
+const FRAMES_PER_READ: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
     let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
@@ -40,8 +40,8 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     };
     let receiver = &mut link.receiver;
     let reader = async {
-        let mut frames = Vec::with_capacity(READ_BATCH);
-        while receiver.recv_many(&mut frames, READ_BATCH).await > 0 {
+        let mut frames = Vec::with_capacity(FRAMES_PER_READ);
+        while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 {
             frames.drain(..).for_each(|frame| handle_frame(&router, &replies, node, frame));
         }
     };

@@ -86,16 +86,16 @@ struct MetaMessage {
     level: u32,
 }
 
-const BOOTSTRAP: u32 = 1;
-const ADMIT: u32 = 2;
+const KIND_BOOTSTRAP: u32 = 1;
+const KIND_ADMIT: u32 = 2;
 // Kind 3 is retired. It placed all shards at once.
-const SNAPSHOT: u32 = 4;
-const LEAVE: u32 = 5;
-const RESIZE: u32 = 6;
-const MOVE: u32 = 7;
-const MOVED: u32 = 8;
-const RECOVER: u32 = 9;
-const REMOVE: u32 = 10;
+const KIND_SNAPSHOT: u32 = 4;
+const KIND_LEAVE: u32 = 5;
+const KIND_RESIZE: u32 = 6;
+const KIND_MOVE: u32 = 7;
+const KIND_MOVED: u32 = 8;
+const KIND_RECOVER: u32 = 9;
+const KIND_REMOVE: u32 = 10;
 
 impl MetaCommand {
     /// Encodes the command as a Raft log entry.
@@ -103,7 +103,7 @@ impl MetaCommand {
         let of_kind = |kind| MetaMessage { kind, ..MetaMessage::default() };
         let of_shard = |kind, shard: &ShardId, nodes: &[NodeId]| MetaMessage {
             shard: shard.0,
-            placement: vec![PlacementMessage { voters: numbers(nodes), ..PlacementMessage::default() }],
+            placement: vec![PlacementMessage { voters: encode_node_ids(nodes), ..PlacementMessage::default() }],
             ..of_kind(kind)
         };
         let message = match self {
@@ -112,19 +112,19 @@ impl MetaCommand {
                 generation: *generation,
                 shards: *shards,
                 routers: vec![bootstrap_node.into()],
-                ..of_kind(BOOTSTRAP)
+                ..of_kind(KIND_BOOTSTRAP)
             },
             MetaCommand::Admit { entry, replaces_node } => {
-                MetaMessage { routers: vec![entry.into()], node: replaces_node.map(|node| node.0), ..of_kind(ADMIT) }
+                MetaMessage { routers: vec![entry.into()], node: replaces_node.map(|node| node.0), ..of_kind(KIND_ADMIT) }
             }
-            MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of_kind(LEAVE) },
-            MetaCommand::Resize(size) => MetaMessage { size: *size, ..of_kind(RESIZE) },
-            MetaCommand::Move { shard, to } => of_shard(MOVE, shard, to),
-            MetaCommand::Moved { shard, voters } => of_shard(MOVED, shard, voters),
+            MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_LEAVE) },
+            MetaCommand::Resize(size) => MetaMessage { size: *size, ..of_kind(KIND_RESIZE) },
+            MetaCommand::Move { shard, to } => of_shard(KIND_MOVE, shard, to),
+            MetaCommand::Moved { shard, voters } => of_shard(KIND_MOVED, shard, voters),
             MetaCommand::Recover { shard, generation, on } => {
-                MetaMessage { shard: shard.0, generation: *generation, node: Some(on.0), ..of_kind(RECOVER) }
+                MetaMessage { shard: shard.0, generation: *generation, node: Some(on.0), ..of_kind(KIND_RECOVER) }
             }
-            MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(REMOVE) },
+            MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
         };
         message.encode_to_vec().into()
     }
@@ -139,23 +139,23 @@ impl MetaCommand {
         let router = message.routers.pop().map(RouterEntry::from).ok_or_else(|| missing("router"));
         let node = message.node.map(NodeId);
         let shard = ShardId(message.shard);
-        let voters = message.placement.pop().map(|placement| nodes(placement.voters)).unwrap_or_default();
+        let voters = message.placement.pop().map(|placement| decode_node_ids(placement.voters)).unwrap_or_default();
         Ok(match message.kind {
-            BOOTSTRAP => MetaCommand::Bootstrap {
+            KIND_BOOTSTRAP => MetaCommand::Bootstrap {
                 bootstrap_node: router?,
                 cluster: ClusterId(message.cluster.ok_or_else(|| missing("cluster"))?),
                 generation: message.generation,
                 shards: message.shards,
             },
-            ADMIT => MetaCommand::Admit { entry: router?, replaces_node: node },
-            LEAVE => MetaCommand::Leave(node.ok_or_else(|| missing("node"))?),
-            RESIZE => MetaCommand::Resize(message.size),
-            MOVE => MetaCommand::Move { shard, to: voters },
-            MOVED => MetaCommand::Moved { shard, voters },
-            RECOVER => {
+            KIND_ADMIT => MetaCommand::Admit { entry: router?, replaces_node: node },
+            KIND_LEAVE => MetaCommand::Leave(node.ok_or_else(|| missing("node"))?),
+            KIND_RESIZE => MetaCommand::Resize(message.size),
+            KIND_MOVE => MetaCommand::Move { shard, to: voters },
+            KIND_MOVED => MetaCommand::Moved { shard, voters },
+            KIND_RECOVER => {
                 MetaCommand::Recover { shard, generation: message.generation, on: node.ok_or_else(|| missing("node"))? }
             }
-            REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
+            KIND_REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })
     }
@@ -200,7 +200,7 @@ impl MetaState {
     /// Encodes the whole state as a snapshot.
     pub fn encode(&self) -> Bytes {
         MetaMessage {
-            kind: SNAPSHOT,
+            kind: KIND_SNAPSHOT,
             cluster: self.cluster.map(|cluster| cluster.0),
             routers: self.routers.values().map(EntryMessage::from).collect(),
             placement: self.placement.iter().map(PlacementMessage::from).collect(),
@@ -221,7 +221,7 @@ impl MetaState {
     /// Fails if the bytes are malformed or are not a snapshot.
     pub fn decode(bytes: &[u8]) -> Result<Self, MetaCodecError> {
         let message = MetaMessage::decode(bytes)?;
-        if message.kind != SNAPSHOT {
+        if message.kind != KIND_SNAPSHOT {
             return Err(MetaCodecError(format!("kind {} where a snapshot should be", message.kind)));
         }
         let routers = message.routers.into_iter().map(RouterEntry::from);
@@ -238,20 +238,20 @@ impl MetaState {
     }
 }
 
-fn numbers(nodes: &[NodeId]) -> Vec<u64> {
+fn encode_node_ids(nodes: &[NodeId]) -> Vec<u64> {
     nodes.iter().map(|node| node.0).collect()
 }
 
-fn nodes(numbers: Vec<u64>) -> Vec<NodeId> {
+fn decode_node_ids(numbers: Vec<u64>) -> Vec<NodeId> {
     numbers.into_iter().map(NodeId).collect()
 }
 
 impl From<&Placement> for PlacementMessage {
     fn from(placement: &Placement) -> Self {
         Self {
-            voters: numbers(&placement.voters),
-            next: numbers(&placement.next),
-            superseded_targets: numbers(&placement.superseded_targets),
+            voters: encode_node_ids(&placement.voters),
+            next: encode_node_ids(&placement.next),
+            superseded_targets: encode_node_ids(&placement.superseded_targets),
             group: placement.group.0,
             generation: placement.generation,
             earlier_groups: placement.earlier_groups.iter().map(|group| group.0).collect(),
@@ -264,9 +264,9 @@ impl From<PlacementMessage> for Placement {
         Self {
             group: GroupId(message.group),
             generation: message.generation,
-            voters: nodes(message.voters),
-            next: nodes(message.next),
-            superseded_targets: nodes(message.superseded_targets),
+            voters: decode_node_ids(message.voters),
+            next: decode_node_ids(message.next),
+            superseded_targets: decode_node_ids(message.superseded_targets),
             earlier_groups: message.earlier_groups.into_iter().map(GroupId).collect(),
         }
     }

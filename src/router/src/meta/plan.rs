@@ -125,7 +125,7 @@ struct Planner<'a> {
     view: &'a ClusterView,
     members: BTreeMap<NodeId, &'a Member>,
     /// How many shards each router will hold once all running and planned moves complete.
-    loads: BTreeMap<NodeId, usize>,
+    replica_counts: BTreeMap<NodeId, usize>,
     /// The number of moves in progress.
     moves_in_progress: usize,
     steps: Vec<Step>,
@@ -134,14 +134,14 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn new(view: &'a ClusterView) -> Self {
         let members: BTreeMap<_, _> = view.members.iter().map(|member| (member.node, member)).collect();
-        let mut loads: BTreeMap<_, _> = members.keys().map(|node| (*node, 0)).collect();
+        let mut replica_counts: BTreeMap<_, _> = members.keys().map(|node| (*node, 0)).collect();
         for node in view.shards.iter().flat_map(ShardReplicas::final_voters) {
-            if let Some(load) = loads.get_mut(node) {
+            if let Some(load) = replica_counts.get_mut(node) {
                 *load += 1;
             }
         }
         let moves_in_progress = view.shards.iter().filter(|shard| !shard.next.is_empty()).count();
-        Self { view, members, loads, moves_in_progress, steps: Vec::new() }
+        Self { view, members, replica_counts, moves_in_progress, steps: Vec::new() }
     }
 
     fn shards(&self) -> impl Iterator<Item = (ShardId, &'a ShardReplicas)> + use<'a> {
@@ -166,11 +166,11 @@ impl<'a> Planner<'a> {
 
     fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, to: Vec<NodeId>) {
         for node in from.final_voters() {
-            if let Some(load) = self.loads.get_mut(node) {
+            if let Some(load) = self.replica_counts.get_mut(node) {
                 *load -= 1;
             }
         }
-        to.iter().for_each(|node| *self.loads.entry(*node).or_default() += 1);
+        to.iter().for_each(|node| *self.replica_counts.entry(*node).or_default() += 1);
         self.moves_in_progress += usize::from(from.next.is_empty());
         self.steps.push(Step::Move { shard, to });
     }
@@ -198,7 +198,7 @@ impl<'a> Planner<'a> {
         let size = staying.clamp(1, REPLICAS);
         let mut to: Vec<_> = voters.iter().copied().filter(|node| self.is_staying(*node)).collect();
         while to.len() < size
-            && let Some(node) = self.candidates(&to).min_by_key(|node| self.cost(shard, *node, &to))
+            && let Some(node) = self.candidates(&to).min_by_key(|node| self.placement_cost(shard, *node, &to))
         {
             to.push(node);
         }
@@ -218,10 +218,10 @@ impl<'a> Planner<'a> {
     }
 
     /// The cost of placing a replica of `shard` on `node`. The router with the lowest cost is chosen.
-    fn cost(&self, shard: ShardId, node: NodeId, other_voters: &[NodeId]) -> (usize, usize, Reverse<u64>) {
+    fn placement_cost(&self, shard: ShardId, node: NodeId, other_voters: &[NodeId]) -> (usize, usize, Reverse<u64>) {
         (
             self.count_in_same_zone(node, other_voters),
-            self.loads[&node],
+            self.replica_counts[&node],
             Reverse(rendezvous_score(shard, &self.members[&node].name)),
         )
     }
@@ -252,9 +252,9 @@ impl<'a> Planner<'a> {
 
     /// Whether rebalancing might help. This cheap check skips the search in a balanced cluster.
     fn is_uneven(&self) -> bool {
-        let loads = || self.candidates(&[]).map(|node| self.loads[&node]);
+        let replica_counts = || self.candidates(&[]).map(|node| self.replica_counts[&node]);
         let has_zones = self.members.values().any(|member| !member.zone.is_empty());
-        has_zones || loads().max() > loads().min().map(|least| least + 1)
+        has_zones || replica_counts().max() > replica_counts().min().map(|least| least + 1)
     }
 
     /// The voter swaps that improve the placement, each with its gain.
@@ -271,7 +271,7 @@ impl<'a> Planner<'a> {
             let rest: Vec<_> = replicas.voters.iter().copied().filter(|node| *node != old_voter).collect();
             let zones =
                 self.count_in_same_zone(old_voter, &rest) as isize - self.count_in_same_zone(new_voter, &rest) as isize;
-            let load = self.loads[&old_voter] as isize - self.loads[&new_voter] as isize;
+            let load = self.replica_counts[&old_voter] as isize - self.replica_counts[&new_voter] as isize;
             // Swapping at a load difference of one would only reverse the imbalance.
             let is_better = zones > 0 || (zones == 0 && load > 1);
             let gain = (

@@ -351,7 +351,7 @@ impl MetaState {
     /// pods of a StatefulSet.
     fn staying(&self) -> impl Iterator<Item = &RouterEntry> {
         let mut staying: Vec<_> = self.entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
-        staying.sort_by_key(|entry| (ordinal(&entry.info.name), entry.info.node));
+        staying.sort_by_key(|entry| (statefulset_ordinal(&entry.info.name), entry.info.node));
         staying.into_iter()
     }
 }
@@ -379,7 +379,7 @@ impl Placement {
 }
 
 /// The StatefulSet ordinal at the end of a name, or 0 if there is none.
-fn ordinal(name: &str) -> u64 {
+fn statefulset_ordinal(name: &str) -> u64 {
     let digits = name.len() - name.trim_end_matches(|letter: char| letter.is_ascii_digit()).len();
     name[name.len() - digits..].parse().unwrap_or(0)
 }

@@ -8,7 +8,7 @@ use prometheus_client::registry::Registry;
 pub(crate) struct Gauges {
     pub(crate) shards: Gauge,
     pub(crate) leaderless: Gauge,
-    pub(crate) at_risk: Gauge,
+    pub(crate) shards_at_risk: Gauge,
     pub(crate) members: Family<[(&'static str, &'static str); 1], Gauge>,
     pub(crate) desired_members: Gauge,
     pub(crate) apply_lag: Gauge,
@@ -28,7 +28,7 @@ impl Gauges {
             (
                 "vesta_cluster_shards_at_risk",
                 "Shards with an unreachable voter that would lose their quorum if another voter failed",
-                &self.at_risk,
+                &self.shards_at_risk,
             ),
             (
                 "vesta_cluster_desired_members",

@@ -244,12 +244,12 @@ impl RouterMetrics {
     }
 
     /// Counts a bound session.
-    pub fn count_bound(&self) {
+    pub fn count_bound_session(&self) {
         self.sessions_bound.inc();
     }
 
     /// Counts a session that was resumed on another stream.
-    pub fn count_resumed(&self) {
+    pub fn count_resumed_session(&self) {
         self.sessions_resumed.inc();
     }
 
@@ -259,17 +259,17 @@ impl RouterMetrics {
     }
 
     /// Counts pruned archive entries.
-    pub fn count_pruned(&self, entries: u64) {
+    pub fn count_pruned_entries(&self, entries: u64) {
         self.archive_entries_pruned.inc_by(entries);
     }
 
     /// Counts a stanza that was routed to its recipient's shard.
-    pub fn count_routed(&self) {
+    pub fn count_routed_stanza(&self) {
         self.stanzas_routed.inc();
     }
 
     /// Counts a stanza that was forwarded to another router.
-    pub fn count_forwarded(&self) {
+    pub fn count_forwarded_stanza(&self) {
         self.stanzas_forwarded.inc();
     }
 
@@ -286,7 +286,7 @@ impl RouterMetrics {
     }
 
     /// Counts a stanza that bounced with an error.
-    pub fn count_bounced(&self) {
+    pub fn count_bounced_stanza(&self) {
         self.stanzas_bounced.inc();
     }
 

@@ -81,13 +81,13 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
     encode_record(|out| {
         put_log_id(out, &entry.log_id);
         match &entry.payload {
-            EntryPayload::Blank => out.put_u8(BLANK),
+            EntryPayload::Blank => out.put_u8(PAYLOAD_TAG_BLANK),
             EntryPayload::Normal(Batch(bytes)) => {
-                out.put_u8(BATCH);
+                out.put_u8(PAYLOAD_TAG_BATCH);
                 put_bytes(out, bytes);
             }
             EntryPayload::Membership(membership) => {
-                out.put_u8(MEMBERSHIP);
+                out.put_u8(PAYLOAD_TAG_MEMBERSHIP);
                 put_membership(out, membership);
             }
         }
@@ -99,9 +99,9 @@ pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, DecodeError> {
     decode_record(record, |body| {
         let log_id = take_log_id(body)?;
         let payload = match take_u8(body)? {
-            BLANK => EntryPayload::Blank,
-            BATCH => EntryPayload::Normal(Batch(Bytes::copy_from_slice(take_bytes(body)?))),
-            MEMBERSHIP => EntryPayload::Membership(take_membership(body)?),
+            PAYLOAD_TAG_BLANK => EntryPayload::Blank,
+            PAYLOAD_TAG_BATCH => EntryPayload::Normal(Batch(Bytes::copy_from_slice(take_bytes(body)?))),
+            PAYLOAD_TAG_MEMBERSHIP => EntryPayload::Membership(take_membership(body)?),
             _ => return Err(DecodeError::Value("kind of entry")),
         };
         Ok(Entry { log_id, payload })
@@ -300,9 +300,9 @@ fn take_membership(body: &mut &[u8]) -> Result<Membership, DecodeError> {
 /// The version that this release writes.
 const VERSION: u8 = 1;
 
-const BLANK: u8 = 0;
-const BATCH: u8 = 1;
-const MEMBERSHIP: u8 = 2;
+const PAYLOAD_TAG_BLANK: u8 = 0;
+const PAYLOAD_TAG_BATCH: u8 = 1;
+const PAYLOAD_TAG_MEMBERSHIP: u8 = 2;
 
 #[cfg(test)]
 mod tests {
@@ -315,7 +315,7 @@ mod tests {
             .collect()
     }
 
-    fn joint() -> Membership {
+    fn joint_membership() -> Membership {
         Membership::new(vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])], members(&[1, 2, 3, 4])).unwrap()
     }
 
@@ -331,7 +331,7 @@ mod tests {
     #[test]
     fn entries_of_every_kind_round_trip() {
         let batch = encode_batch(&[Bytes::from_static(b"bind"), Bytes::new()]);
-        for payload in [EntryPayload::Blank, EntryPayload::Normal(batch), EntryPayload::Membership(joint())] {
+        for payload in [EntryPayload::Blank, EntryPayload::Normal(batch), EntryPayload::Membership(joint_membership())] {
             let entry = Entry { log_id: log_id(2, 5), payload };
             assert_eq!(decode_entry(&encode_entry(&entry)).unwrap(), entry);
         }
@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn snapshots_round_trip_through_the_codec() {
-        for (last, membership) in [(None, Membership::default()), (Some(log_id(3, 8)), joint())] {
+        for (last, membership) in [(None, Membership::default()), (Some(log_id(3, 8)), joint_membership())] {
             let last_membership = StoredMembership::new(last, membership);
             let meta = SnapshotMeta { last_log_id: last, last_membership };
             let snapshot = Snapshot { meta, snapshot: Bytes::from_static(b"state") };
@@ -365,7 +365,7 @@ mod tests {
 
     #[test]
     fn every_bit_flip_and_truncation_is_detected() {
-        let entry = Entry { log_id: log_id(2, 5), payload: EntryPayload::Membership(joint()) };
+        let entry = Entry { log_id: log_id(2, 5), payload: EntryPayload::Membership(joint_membership()) };
         let record = encode_entry(&entry);
         for bit in 0..record.len() * 8 {
             let mut damaged = record.clone();

@@ -95,10 +95,10 @@ impl Database {
     /// verified.
     pub(crate) fn open(directory: &Path) -> Result<(Self, IntegrityMark), ReadError> {
         let durable = marks::last_durable_batch(directory)?;
-        let db = fjall::Database::builder(directory.join(marks::DATABASE))
+        let db = fjall::Database::builder(directory.join(marks::DATABASE_DIRECTORY))
             // No compression, because start-up searches the raw journal for integrity marks.
             .journal_compression(CompressionType::None)
-            .max_journaling_size(JOURNAL_BYTES)
+            .max_journaling_size(JOURNAL_BYTES_MAX)
             .cache_size(CACHE_BYTES)
             .worker_threads(1);
         // Recovering a damaged journal may fail an assertion in fjall.
@@ -114,7 +114,7 @@ impl Database {
     }
 
     fn verify_integrity(&self, durable: u64) -> Result<IntegrityMark, ReadError> {
-        let newest = self.node.get(marks::KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
+        let newest = self.node.get(marks::INTEGRITY_MARK_KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
         if durable > newest.batch {
             return Err(ReadError::DurableBatchLost { durable, reached: newest.batch });
         }
@@ -127,7 +127,7 @@ impl Database {
         for keyspace_id in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
             for record in self.keyspace(keyspace_id).iter() {
                 let (key, value) = record.into_inner()?;
-                if *key != *marks::KEY {
+                if *key != *marks::INTEGRITY_MARK_KEY {
                     digest ^= marks::fingerprint(keyspace_id as u8, &key, &value);
                 }
             }
@@ -153,7 +153,7 @@ impl Database {
     pub(crate) fn write(&self, changes: Changes<'_>, mark: IntegrityMark, sync: bool) -> Result<(), fjall::Error> {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
         let mut batch = self.db.batch().durability(Some(mode));
-        batch.insert(&self.node, marks::KEY, marks::encode(mark));
+        batch.insert(&self.node, marks::INTEGRITY_MARK_KEY, marks::encode(mark));
         for ((keyspace_id, key), value) in changes {
             match value {
                 Some(value) => batch.insert(self.keyspace(keyspace_id), key, value),
@@ -260,7 +260,7 @@ impl ReadError {
 }
 
 /// Maximum size of the journal in bytes before its content is flushed to tables.
-const JOURNAL_BYTES: u64 = 128 * 1024 * 1024;
+const JOURNAL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// Memtable size per keyspace. Memtables hold old snapshots and purged entries that are never read. An existing database keeps its own
 /// limit (64 MiB by default).

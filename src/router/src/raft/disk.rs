@@ -271,7 +271,7 @@ fn collect_batch(queue: &mut mpsc::Receiver<WriterCommand>) -> (Vec<Write>, bool
             }
             Some(WriterCommand::Stop) | None => return (writes, true),
         }
-        if writes.len() >= QUEUE_CAPACITY || bytes >= BATCH_BYTES {
+        if writes.len() >= QUEUE_CAPACITY || bytes >= WRITE_BATCH_BYTES_MAX {
             return (writes, false);
         }
         match queue.try_recv() {
@@ -314,4 +314,4 @@ impl Waiter {
 const QUEUE_CAPACITY: usize = 1024;
 
 /// A batch accepts no more writes once it holds this many bytes.
-const BATCH_BYTES: usize = 4 * 1024 * 1024;
+const WRITE_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;

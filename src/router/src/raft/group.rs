@@ -49,7 +49,7 @@ pub(super) struct Inner<M: Machine> {
     pub(super) transfer_term: TransferTerm,
     last_contact: LastContact,
     /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied that entry.
-    catch_up_to: OnceLock<u64>,
+    catch_up_index: OnceLock<u64>,
     dialer: Arc<dyn RaftDialer>,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -154,7 +154,7 @@ impl<M: Machine> Group<M> {
             observer,
             transfer_term,
             last_contact,
-            catch_up_to: OnceLock::new(),
+            catch_up_index: OnceLock::new(),
             dialer,
             tasks,
             stop,
@@ -249,7 +249,7 @@ impl<M: Machine> Group<M> {
     /// Whether this replica leads, or has applied everything that was committed when a leader first reached it.
     pub fn has_caught_up(&self) -> bool {
         let applied = *self.applied().borrow();
-        self.is_leader_now() || self.inner.catch_up_to.get().is_some_and(|target| applied >= Some(*target))
+        self.is_leader_now() || self.inner.catch_up_index.get().is_some_and(|target| applied >= Some(*target))
     }
 
     /// The fill level of the proposal queue.
@@ -340,13 +340,13 @@ impl<M: Machine> AnyReplica for Group<M> {
 impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
         let committed = request.committed;
-        let request = convert::append_from_wire(request).map_err(stopped)?;
+        let request = convert::append_from_wire(request).map_err(to_stopped_refusal)?;
         let reply =
-            self.inner.raft.append_entries(request).await.map(convert::append_reply_to_wire).map_err(stopped)?;
+            self.inner.raft.append_entries(request).await.map(convert::append_reply_to_wire).map_err(to_stopped_refusal)?;
         if !matches!(reply, AppendReply::HigherVote(_)) {
             self.inner.last_contact.record();
             if let Some(committed) = committed {
-                self.inner.catch_up_to.get_or_init(|| committed.index);
+                self.inner.catch_up_index.get_or_init(|| committed.index);
             }
         }
         Ok(reply)
@@ -367,19 +367,19 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         let request = convert::vote_request_from_wire(request);
         let reply =
             if pre_vote { self.inner.raft.pre_vote(request).await } else { self.inner.raft.vote(request).await };
-        reply.map(convert::vote_reply_to_wire).map_err(stopped)
+        reply.map(convert::vote_reply_to_wire).map_err(to_stopped_refusal)
     }
 
     async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
-        let (vote, snapshot) = convert::snapshot_from_wire(request).map_err(stopped)?;
+        let (vote, snapshot) = convert::snapshot_from_wire(request).map_err(to_stopped_refusal)?;
         self.inner.last_contact.record();
-        let reply = self.inner.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)?;
+        let reply = self.inner.raft.install_full_snapshot(vote, snapshot).await.map_err(to_stopped_refusal)?;
         Ok(convert::vote_to_wire(&reply.vote))
     }
 
     async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
         let request = convert::transfer_from_wire(request);
-        if let Err(error) = self.inner.raft.handle_transfer_leader(request).await.map_err(stopped)? {
+        if let Err(error) = self.inner.raft.handle_transfer_leader(request).await.map_err(to_stopped_refusal)? {
             warn!(group = self.inner.id.0, %error, "cannot accept a leadership transfer; an election will follow");
         }
         Ok(())
@@ -409,6 +409,6 @@ const EXIT_PROBES: usize = 5;
 /// Delay between those probes.
 const EXIT_PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
-fn stopped(error: impl std::fmt::Display) -> RaftRefusal {
+fn to_stopped_refusal(error: impl std::fmt::Display) -> RaftRefusal {
     RaftRefusal::Stopped(error.to_string())
 }

@@ -72,9 +72,9 @@ impl RaftLogReader<Types> for LogStore {
         Ok(self.log.lock().vote)
     }
 
-    /// Returns the entries for one AppendEntries: at least one, then as many as fit into [`MESSAGE_BYTES`].
+    /// Returns the entries for one AppendEntries: at least one, then as many as fit into [`APPEND_ENTRIES_BYTES_MAX`].
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let mut budget = MESSAGE_BYTES;
+        let mut budget = APPEND_ENTRIES_BYTES_MAX;
         let log = self.log.lock();
         let fits = |entry: &&Entry| {
             let within = budget > 0;
@@ -181,4 +181,4 @@ fn size_of_payload(entry: &Entry) -> usize {
 }
 
 /// Limit on the bytes of commands in one AppendEntries. The last entry may exceed it.
-const MESSAGE_BYTES: usize = 1024 * 1024;
+const APPEND_ENTRIES_BYTES_MAX: usize = 1024 * 1024;

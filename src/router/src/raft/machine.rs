@@ -53,13 +53,13 @@ struct State<M> {
     previous_term: Option<u64>,
     membership: StoredMembership,
     /// The number of commands applied without a log entry ([`Replica::apply_standalone`]).
-    standalone_commands: u64,
+    standalone_command_count: u64,
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
         let membership = StoredMembership::default();
-        let state = State { machine, last_applied: None, previous_term: None, membership, standalone_commands: 0 };
+        let state = State { machine, last_applied: None, previous_term: None, membership, standalone_command_count: 0 };
         Replica { state: RwLock::new(state), applied: watch::Sender::new(None) }
     }
 
@@ -102,7 +102,7 @@ impl<M: Machine> Replica<M> {
     /// Applies a command without a Raft log entry, in a group that has no other member and no durable log.
     pub(crate) fn apply_standalone(&self, command: &[u8]) -> Bytes {
         let mut state = self.state.write();
-        state.standalone_commands += 1;
+        state.standalone_command_count += 1;
         let index = state.index();
         let reply = state.machine.apply(index, command);
         drop(state);
@@ -131,7 +131,7 @@ impl<M: Machine> Replica<M> {
 impl<M: Machine> State<M> {
     /// The index of the last applied command.
     fn index(&self) -> u64 {
-        self.last_applied.map_or(0, |last| last.index()) + self.standalone_commands
+        self.last_applied.map_or(0, |last| last.index()) + self.standalone_command_count
     }
 
     fn apply_batch(&mut self, index: u64, batch: &Batch) -> Result<Vec<Bytes>, codec::DecodeError> {
@@ -220,14 +220,14 @@ struct Snapshots {
     /// The newest durable snapshot.
     current: Arc<RwLock<Option<Snapshot>>>,
     /// The `last_log_id` of the newest snapshot queued for the disk.
-    queued: Arc<Mutex<Option<Option<LogId>>>>,
+    last_queued_log_id: Arc<Mutex<Option<Option<LogId>>>>,
     disk: Option<GroupDisk>,
 }
 
 impl Snapshots {
     fn new(stored: Option<Snapshot>, disk: Option<GroupDisk>) -> Self {
-        let queued = Arc::new(Mutex::new(stored.as_ref().map(|stored| stored.meta.last_log_id)));
-        Self { current: Arc::new(RwLock::new(stored)), queued, disk }
+        let last_queued_log_id = Arc::new(Mutex::new(stored.as_ref().map(|stored| stored.meta.last_log_id)));
+        Self { current: Arc::new(RwLock::new(stored)), last_queued_log_id, disk }
     }
 
     /// Returns when the snapshot, or a newer one, is durable: only then may the entries it covers be purged.
@@ -240,9 +240,9 @@ impl Snapshots {
             let reservation = disk.reserve().await?;
             // Compared and queued under one lock, so that the disk gets snapshots in ascending order.
             let durable = {
-                let mut queued = self.queued.lock();
-                let changes = if position > *queued { vec![change] } else { Vec::new() };
-                *queued = position.max(*queued);
+                let mut last_queued_log_id = self.last_queued_log_id.lock();
+                let changes = if position > *last_queued_log_id { vec![change] } else { Vec::new() };
+                *last_queued_log_id = position.max(*last_queued_log_id);
                 reservation.write_durably(changes)
             };
             durable.await?;

@@ -17,10 +17,10 @@ use super::codec;
 use super::failure::OpenError;
 
 /// The database key of the newest integrity mark.
-pub(crate) const KEY: &[u8] = b"mark";
+pub(crate) const INTEGRITY_MARK_KEY: &[u8] = b"mark";
 
 /// The database's path within the directory.
-pub(crate) const DATABASE: &str = "log";
+pub(crate) const DATABASE_DIRECTORY: &str = "log";
 
 /// A batch's integrity mark. The default is the mark of an empty directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
 
 /// Decodes a mark written by [`encode`]. Returns `None` if the bytes are not a valid mark.
 pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
-    let bytes = bytes.strip_prefix(MAGIC)?.get(..LENGTH - MAGIC.len())?;
+    let bytes = bytes.strip_prefix(MAGIC)?.get(..ENCODED_MARK_BYTES - MAGIC.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();
     let [batch, last_durable_batch, digest, _] =
         numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
@@ -65,7 +65,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
 
 /// The last durable batch according to the journal's files. Zero for an empty directory.
 pub(crate) fn last_durable_batch(directory: &Path) -> io::Result<u64> {
-    let database = directory.join(DATABASE);
+    let database = directory.join(DATABASE_DIRECTORY);
     if !database.exists() {
         return Ok(0);
     }
@@ -80,7 +80,7 @@ pub(crate) fn last_durable_batch(directory: &Path) -> io::Result<u64> {
 }
 
 fn highest_durable_batch(journal: &[u8]) -> u64 {
-    let candidates = trim_preallocated(journal).windows(LENGTH).filter(|window| window.starts_with(MAGIC));
+    let candidates = trim_preallocated(journal).windows(ENCODED_MARK_BYTES).filter(|window| window.starts_with(MAGIC));
     candidates.filter_map(decode).map(|mark| mark.last_durable_batch).max().unwrap_or(0)
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn mark_damaged(directory: &Path, reason: &str) {
 
 const DAMAGED_FILE: &str = "DAMAGED";
 const MAGIC: &[u8; 16] = b"vesta-raft-mark\0";
-const LENGTH: usize = MAGIC.len() + 4 * 8;
+const ENCODED_MARK_BYTES: usize = MAGIC.len() + 4 * 8;
 
 #[cfg(test)]
 mod tests {
@@ -140,7 +140,7 @@ mod tests {
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert_eq!(decode(&damaged), None, "bit {bit}");
         }
-        assert_eq!(decode(&bytes[..LENGTH - 1]), None);
+        assert_eq!(decode(&bytes[..ENCODED_MARK_BYTES - 1]), None);
     }
 
     #[test]

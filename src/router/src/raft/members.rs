@@ -83,14 +83,14 @@ impl<M: Machine> Group<M> {
         let have_caught_up = |metrics: &Metrics| incoming.iter().all(|node| is_nearly_caught_up(metrics, *node));
         self.wait_until(CATCH_UP_TIMEOUT, have_caught_up).await?;
         if self.membership().voters != [wanted.iter().copied().map(NodeId).collect::<Vec<_>>()] {
-            self.change(ChangeMembers::ReplaceAllVoters(wanted.clone())).await?;
+            self.change_membership(ChangeMembers::ReplaceAllVoters(wanted.clone())).await?;
         }
         wanted.extend(learners.iter().map(|router| router.node.0));
         let members = self.membership().members;
         let obsolete_members: BTreeSet<_> =
             members.iter().map(|it| it.node.0).filter(|node| !wanted.contains(node)).collect();
         if !obsolete_members.is_empty() {
-            self.change(ChangeMembers::RemoveNodes(obsolete_members)).await?;
+            self.change_membership(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }
         if stays_voter { Ok(()) } else { Err(ChangeError::Undecided) }
     }
@@ -101,10 +101,10 @@ impl<M: Machine> Group<M> {
         let missing = routers.filter(|router| members.iter().all(|member| member.node != router.node));
         let missing: BTreeMap<_, _> =
             missing.map(|router| (router.node.0, convert::member_from_router(router))).collect();
-        if missing.is_empty() { Ok(()) } else { self.change(ChangeMembers::AddNodes(missing)).await }
+        if missing.is_empty() { Ok(()) } else { self.change_membership(ChangeMembers::AddNodes(missing)).await }
     }
 
-    async fn change(&self, change: ChangeMembers<u64, super::types::Member>) -> Result<(), ChangeError> {
+    async fn change_membership(&self, change: ChangeMembers<u64, super::types::Member>) -> Result<(), ChangeError> {
         let changed = self.inner.raft.change_membership(change, false);
         match tokio::time::timeout(self.inner.settings.proposal_timeout, changed).await {
             Ok(Ok(_)) => Ok(()),

@@ -14,7 +14,7 @@ use super::load::LoadDetector;
 /// The interval between ticks, and so the longest time that an entry waits on a busy node.
 const TICK_INTERVAL: Duration = Duration::from_millis(20);
 /// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
-const BUSY_RATE: usize = 100;
+const BUSY_ENTRIES_PER_SECOND: usize = 100;
 
 /// Measures the node's proposal load, and aligns proposals to common ticks while it is busy. Clones share the state.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ impl Pacer {
             state: Arc::new(Mutex::new(State {
                 first_tick: now,
                 in_flight: 0,
-                load: LoadDetector::new(BUSY_RATE, now),
+                load: LoadDetector::new(BUSY_ENTRIES_PER_SECOND, now),
             })),
         }
     }

@@ -65,7 +65,7 @@ pub(crate) async fn run<M: Machine>(
             Ok(_) => RAFT.commit_duration.observe(started.elapsed()),
             Err(_) => _ = RAFT.proposals_failed.inc(),
         }
-        follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_WITHIN);
+        follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_PROPOSAL_WINDOW);
         send_replies(entry.proposers, outcome);
     }
 }
@@ -95,7 +95,7 @@ impl Entry {
     }
 
     fn has_room(&self) -> bool {
-        self.commands.len() < self.commands_max && self.bytes < ENTRY_BYTES
+        self.commands.len() < self.commands_max && self.bytes < ENTRY_BYTES_MAX
     }
 
     /// Waits for a command that was not deferred, for [`DEFERRAL_MAX`] at most.
@@ -154,11 +154,11 @@ fn to_propose_error(error: RaftError<Types, ClientWriteError<Types>>) -> Propose
 pub(crate) const QUEUE_CAPACITY: usize = 4096;
 
 /// An entry accepts no more commands once it holds this many bytes.
-const ENTRY_BYTES: usize = 256 * 1024;
+const ENTRY_BYTES_MAX: usize = 256 * 1024;
 
 /// How long a deferred command waits for another one.
 const DEFERRAL_MAX: Duration = Duration::from_millis(250);
 
 /// A command that arrives this soon after a single-command entry probably has the same proposer, such as a room that many users are
 /// joining. It does not wait for the tick, which would limit that proposer to one command per tick.
-const FOLLOW_UP_WITHIN: Duration = Duration::from_millis(2);
+const FOLLOW_UP_PROPOSAL_WINDOW: Duration = Duration::from_millis(2);

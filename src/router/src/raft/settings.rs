@@ -18,10 +18,10 @@ pub struct RaftSettings {
     /// Timeout for sending a snapshot to another member. Default: 60 s.
     pub snapshot_timeout: Duration,
     /// The number of log entries between snapshots. All of them are also held in memory, at about 400 bytes each. Default: 1,024.
-    pub snapshot_every: u64,
+    pub entries_between_snapshots: u64,
     /// The number of entries that stay in the log after a snapshot covers them, so that a slightly lagging follower needs no snapshot.
     /// Default: 256.
-    pub keep_entries: u64,
+    pub entries_kept_after_snapshot: u64,
     /// Whether this node is the only member of its groups and no state outlives the process. Commands are then applied immediately and no
     /// log is kept, because no entry would ever be read. Members can't be added. Default: no.
     pub is_standalone: bool,
@@ -34,8 +34,8 @@ impl Default for RaftSettings {
             election_timeout: (Duration::from_secs(1), Duration::from_secs(2)),
             proposal_timeout: Duration::from_secs(5),
             snapshot_timeout: Duration::from_secs(60),
-            snapshot_every: 1024,
-            keep_entries: 256,
+            entries_between_snapshots: 1024,
+            entries_kept_after_snapshot: 256,
             is_standalone: false,
         }
     }
@@ -64,9 +64,9 @@ impl RaftSettings {
             election_timeout_min: milliseconds(self.election_timeout.0),
             election_timeout_max: milliseconds(self.election_timeout.1),
             install_snapshot_timeout: milliseconds(self.snapshot_timeout),
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
-            max_in_snapshot_log_to_keep: self.keep_entries,
-            replication_lag_threshold: self.snapshot_every + self.keep_entries,
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(self.entries_between_snapshots),
+            max_in_snapshot_log_to_keep: self.entries_kept_after_snapshot,
+            replication_lag_threshold: self.entries_between_snapshots + self.entries_kept_after_snapshot,
             enable_pre_vote: Some(true),
             // The `timers` module triggers heartbeats and elections instead.
             enable_tick: false,

@@ -150,8 +150,8 @@ fn election_rank(group: GroupId, node: u64, survivors: &[u64]) -> u32 {
 /// Time until the next heartbeat. All leaders in this process send theirs at the same moment, so that heartbeats to one router are batched
 /// (`vesta_wire::grpc`).
 fn until_next_heartbeat(interval: Duration) -> Duration {
-    static ORIGIN: LazyLock<Instant> = LazyLock::new(clock::instant);
-    let since = clock::instant().saturating_duration_since(*ORIGIN).as_nanos();
+    static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::instant);
+    let since = clock::instant().saturating_duration_since(*FIRST_HEARTBEAT_AT).as_nanos();
     let interval = interval.as_nanos().max(1);
     Duration::from_nanos(u64::try_from(interval - since % interval).unwrap_or(u64::MAX))
 }

@@ -43,11 +43,11 @@ struct Frame {
 }
 
 /// No clone has been dropped.
-const INTACT: u8 = 0;
+const OUTCOME_INTACT: u8 = 0;
 /// A clone was dropped without a call to `done`.
-const DROPPED: u8 = 1;
+const OUTCOME_DROPPED: u8 = 1;
 /// The frame was abandoned, and counts as done even if a clone is dropped.
-const ABANDONED: u8 = 2;
+const OUTCOME_ABANDONED: u8 = 2;
 
 /// The shard leader that received a client's frame.
 pub trait FrameOwner: Send + Sync {
@@ -101,7 +101,7 @@ impl AckGuard {
     }
 
     fn with_origin(origin: Origin, trace: Trace) -> Self {
-        let (outcome, span) = (AtomicU8::new(INTACT), Span::child_of(trace));
+        let (outcome, span) = (AtomicU8::new(OUTCOME_INTACT), Span::child_of(trace));
         Self(Some(Arc::new(Frame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })))
     }
 
@@ -236,7 +236,7 @@ impl AckGuard {
     /// Counts the frame as done, because it cannot be processed even if it is retransmitted.
     pub fn abandon(mut self) {
         if let Some(frame) = self.0.take() {
-            frame.outcome.store(ABANDONED, Ordering::Relaxed);
+            frame.outcome.store(OUTCOME_ABANDONED, Ordering::Relaxed);
         }
     }
 }
@@ -244,8 +244,8 @@ impl AckGuard {
 impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
-            // `ABANDONED` is not overwritten.
-            let _ = frame.outcome.compare_exchange(INTACT, DROPPED, Ordering::Relaxed, Ordering::Relaxed);
+            // `OUTCOME_ABANDONED` is not overwritten.
+            let _ = frame.outcome.compare_exchange(OUTCOME_INTACT, OUTCOME_DROPPED, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }
@@ -268,7 +268,7 @@ impl Frame {
 
 impl Drop for Frame {
     fn drop(&mut self) {
-        let done = *self.outcome.get_mut() != DROPPED;
+        let done = *self.outcome.get_mut() != OUTCOME_DROPPED;
         self.end_span(done);
         match &mut self.origin {
             Origin::Joined(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),

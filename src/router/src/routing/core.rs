@@ -90,7 +90,7 @@ pub struct RouterCore {
     /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     /// Limits the concurrent attempts to connect to other servers, with a share for each sender.
-    pub(crate) peer_dials: Pool<String>,
+    pub(crate) peer_dial_permits: Pool<String>,
 }
 
 impl RouterCore {
@@ -110,7 +110,7 @@ impl RouterCore {
             meta: OnceLock::new(),
             leaders: Leaders::default(),
             lanes: Arc::default(),
-            peer_dials: Pool::new(DIAL_BUDGET),
+            peer_dial_permits: Pool::new(DIAL_BUDGET),
         })
     }
 

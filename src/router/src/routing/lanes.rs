@@ -34,7 +34,7 @@ pub struct Lanes {
     emptied: Notify,
     local_frames_sent: AtomicU64,
     /// The shards whose lanes the forwarding task must check for stanzas to send.
-    ready: Mutex<Vec<ShardId>>,
+    ready_shards: Mutex<Vec<ShardId>>,
     /// Deferred presence probes.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
     wake: Notify,
@@ -84,7 +84,7 @@ impl Lanes {
     }
 
     /// The fill levels of the pending stanzas and of the deferred presence probes.
-    pub fn levels(&self) -> (QueueLevel, QueueLevel) {
+    pub fn queue_levels(&self) -> (QueueLevel, QueueLevel) {
         (
             QueueLevel::of(self.pending_total.load(Ordering::Relaxed), PENDING_MAX),
             QueueLevel::of(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
@@ -165,7 +165,7 @@ impl Lanes {
         let (lanes, shard, is_non_blocking) = (Arc::downgrade(self), leader.shard_and_term().0, AtomicBool::new(false));
         let guard =
             AckGuard::for_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
-        let forward = pending.for_leader(guard);
+        let forward = pending.copy_with_guard(guard);
         lane.mark_sent(local_destination(leader), number, pending.mark_sent());
         forward
     }
@@ -199,7 +199,7 @@ impl Lanes {
     /// Waits until some lanes may be able to send again, and returns their shards.
     pub async fn wait_for_ready_shards(&self) -> Vec<ShardId> {
         self.wake.notified().await;
-        std::mem::take(&mut *self.ready.lock())
+        std::mem::take(&mut *self.ready_shards.lock())
     }
 
     /// The number of stanzas that are queued or in flight to other routers.
@@ -209,7 +209,7 @@ impl Lanes {
 
     /// Wakes the forwarding task to send a shard's queued stanzas.
     pub fn wake_shard(&self, shard: ShardId) {
-        let mut ready = self.ready.lock();
+        let mut ready = self.ready_shards.lock();
         if ready.last() != Some(&shard) {
             ready.push(shard);
         }

@@ -25,7 +25,7 @@ use crate::metrics::{BroadcastCopyCounter, queues};
 /// The maximum number of control frames queued for one link. Exceeding it closes the link, because its manager is not reading.
 const CONTROL_FRAMES_MAX: usize = 65_536;
 /// The maximum number of stanzas that await a receipt on one link. Exceeding it closes the link.
-const IN_FLIGHT_MAX: usize = 65_536;
+const IN_FLIGHT_STANZAS_MAX: usize = 65_536;
 
 #[derive(Debug)]
 pub struct ManagerHandle {
@@ -49,9 +49,9 @@ pub struct ManagerHandle {
 #[derive(Debug, Default)]
 struct InFlightQueue {
     /// The number of the last receipt that the router has requested.
-    last_requested: u64,
+    last_requested_receipt: u64,
     /// The number of the last receipt that the manager has sent.
-    last_acked: u64,
+    last_acked_receipt: u64,
     refused_count: u64,
     stanzas: VecDeque<(u64, InFlightStanza)>,
 }
@@ -70,8 +70,8 @@ pub struct InFlightStanza {
 #[derive(Debug, Default)]
 struct SendQueue {
     control: VecDeque<ToManager>,
-    accepted: HashMap<SessionId, (Epoch, Sequence)>,
-    lagging: VecDeque<SessionId>,
+    pending_acks: HashMap<SessionId, (Epoch, Sequence)>,
+    lagging_sessions: VecDeque<SessionId>,
 }
 
 /// The next item for a link's writer to send.
@@ -105,10 +105,10 @@ impl ManagerHandle {
     }
 
     /// The fill level of the queues of frames that await sending or a receipt.
-    pub fn level(&self) -> QueueLevel {
+    pub fn queue_level(&self) -> QueueLevel {
         let unconfirmed = self.in_flight.as_ref().map_or(0, |it| it.lock().stanzas.len());
         let unsent = self.send_queue.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
-        QueueLevel::of(unconfirmed, IN_FLIGHT_MAX).merge(QueueLevel::of(unsent, CONTROL_FRAMES_MAX))
+        QueueLevel::of(unconfirmed, IN_FLIGHT_STANZAS_MAX).merge(QueueLevel::of(unsent, CONTROL_FRAMES_MAX))
     }
 
     fn close_on_overflow(&self) {
@@ -130,7 +130,7 @@ impl ManagerHandle {
         let Some(in_flight) = &self.in_flight else { return refused_stanzas };
         let acked: SmallVec<[(u64, InFlightStanza); 4]> = {
             let mut in_flight = in_flight.lock();
-            in_flight.last_acked = receipt;
+            in_flight.last_acked_receipt = receipt;
             in_flight.refused_count += refused.len() as u64;
             let count = in_flight.stanzas.partition_point(|(number, _)| *number <= receipt);
             in_flight.stanzas.drain(..count).collect()
@@ -151,7 +151,7 @@ impl ManagerHandle {
         let Some(in_flight) = &self.in_flight else { return !self.is_closed() };
         let counters = || {
             let in_flight = in_flight.lock();
-            (in_flight.last_requested, in_flight.last_acked, in_flight.refused_count)
+            (in_flight.last_requested_receipt, in_flight.last_acked_receipt, in_flight.refused_count)
         };
         let (last, _, refused_before) = counters();
         loop {
@@ -239,14 +239,14 @@ impl ManagerHandle {
             if self.is_closed() {
                 return false;
             }
-            in_flight.last_requested += 1;
-            *receipt = in_flight.last_requested;
+            in_flight.last_requested_receipt += 1;
+            *receipt = in_flight.last_requested_receipt;
             if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let (shard, term, stanza, guard) = (*shard, *term, stanza.clone(), guard.clone());
                 let stanza = InFlightStanza { shard, term, stanza, targets, guard };
                 in_flight.stanzas.push_back((*receipt, stanza));
-                if in_flight.stanzas.len() > IN_FLIGHT_MAX {
+                if in_flight.stanzas.len() > IN_FLIGHT_STANZAS_MAX {
                     self.close_on_overflow();
                 }
             }
@@ -265,13 +265,13 @@ impl ManagerHandle {
 
     /// Marks a session as lagging, so that the link's writer drains its outbox.
     pub fn mark_lagging(&self, session: SessionId) {
-        self.send_queue.lock().lagging.push_back(session);
+        self.send_queue.lock().lagging_sessions.push_back(session);
         self.wake.notify_one();
     }
 
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
     pub fn accept(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
-        self.send_queue.lock().accepted.insert(session, (epoch, sequence));
+        self.send_queue.lock().pending_acks.insert(session, (epoch, sequence));
         // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
         if !self.in_batch.load(Ordering::SeqCst) {
             self.wake.notify_one();
@@ -289,9 +289,9 @@ impl ManagerHandle {
         if !send_queue.control.is_empty() {
             return;
         }
-        let SendQueue { accepted, .. } = &mut *send_queue;
+        let SendQueue { pending_acks, .. } = &mut *send_queue;
         let mut full = false;
-        accepted.retain(|&session, &mut (epoch, sequence)| {
+        pending_acks.retain(|&session, &mut (epoch, sequence)| {
             full = full || self.sender.try_send(ToManager::Accepted { session, epoch, sequence }).is_err();
             full
         });
@@ -323,12 +323,12 @@ impl ManagerHandle {
 
     #[cfg(test)]
     pub fn lagging(&self) -> usize {
-        self.send_queue.lock().lagging.len()
+        self.send_queue.lock().lagging_sessions.len()
     }
 
     fn is_idle(&self) -> bool {
         let send_queue = self.send_queue.lock();
-        send_queue.control.is_empty() && send_queue.accepted.is_empty() && send_queue.lagging.is_empty()
+        send_queue.control.is_empty() && send_queue.pending_acks.is_empty() && send_queue.lagging_sessions.is_empty()
     }
 
     fn pop_next(&self) -> Option<NextToSend> {
@@ -336,19 +336,19 @@ impl ManagerHandle {
         if let Some(frame) = send_queue.control.pop_front() {
             return Some(NextToSend::Frame(frame));
         }
-        if let Some(&session) = send_queue.accepted.keys().next()
-            && let Some((epoch, sequence)) = send_queue.accepted.remove(&session)
+        if let Some(&session) = send_queue.pending_acks.keys().next()
+            && let Some((epoch, sequence)) = send_queue.pending_acks.remove(&session)
         {
             return Some(NextToSend::Frame(ToManager::Accepted { session, epoch, sequence }));
         }
-        send_queue.lagging.pop_front().map(NextToSend::Session)
+        send_queue.lagging_sessions.pop_front().map(NextToSend::Session)
     }
 }
 
 /// The linked connection managers, and those lost recently.
 #[derive(Debug, Default)]
 pub struct Managers {
-    known: Mutex<HashMap<ManagerName, KnownManager>>,
+    by_name: Mutex<HashMap<ManagerName, KnownManager>>,
 }
 
 #[derive(Debug)]
@@ -364,7 +364,7 @@ struct KnownManager {
 impl Managers {
     /// Registers a manager's link. An earlier process with the same name keeps its sessions for as long as it stays linked.
     pub fn attach(&self, link: Arc<ManagerHandle>, now: Instant) {
-        let mut known = self.known.lock();
+        let mut known = self.by_name.lock();
         for (name, other) in known.iter_mut().filter(|(name, _)| name.name == link.name.name) {
             other.is_superseded = *name != link.name;
             if other.is_superseded && !other.links.is_empty() {
@@ -378,7 +378,7 @@ impl Managers {
     }
 
     pub fn detach(&self, link: &Arc<ManagerHandle>, now: Instant) {
-        if let Some(known) = self.known.lock().get_mut(&link.name)
+        if let Some(known) = self.by_name.lock().get_mut(&link.name)
             && let Some(at) = known.links.iter().position(|it| Arc::ptr_eq(it, link))
         {
             known.links.remove(at);
@@ -387,20 +387,20 @@ impl Managers {
     }
 
     /// Forgets the managers that have been gone for longer than `grace` (P7).
-    pub fn forget_lost(&self, now: Instant, grace: Duration) {
-        self.known.lock().retain(|_, known| {
+    pub fn forget_lost_managers(&self, now: Instant, grace: Duration) {
+        self.by_name.lock().retain(|_, known| {
             !known.links.is_empty() || now.saturating_duration_since(known.links_changed_at) <= grace
         });
     }
 
     pub fn link(&self, name: &ManagerName) -> Option<Arc<ManagerHandle>> {
-        self.known.lock().get(name)?.links.last().cloned()
+        self.by_name.lock().get(name)?.links.last().cloned()
     }
 
     /// Relays a message to another manager. It is dropped if that manager's link is full, and the requester then times out.
     pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
         let recipient = {
-            let known = self.known.lock();
+            let known = self.by_name.lock();
             known.iter().find(|(name, _)| name.incarnation == relay.peer).and_then(|(_, it)| it.links.last().cloned())
         };
         let (link, relay) = match (&recipient, relay.kind) {
@@ -422,11 +422,11 @@ impl Managers {
     }
 
     pub fn links(&self) -> Vec<Arc<ManagerHandle>> {
-        self.known.lock().values().filter_map(|known| known.links.last().cloned()).collect()
+        self.by_name.lock().values().filter_map(|known| known.links.last().cloned()).collect()
     }
 
     pub fn time_since_attach(&self, name: &ManagerName, now: Instant) -> Option<Duration> {
-        let known = self.known.lock();
+        let known = self.by_name.lock();
         let known = known.get(name).filter(|it| !it.links.is_empty())?;
         Some(now.saturating_duration_since(known.links_changed_at))
     }
@@ -435,7 +435,7 @@ impl Managers {
     /// manager that never attached, `grace` counts from `since`.
     pub fn is_lost(&self, name: &ManagerName, since: Instant, now: Instant, grace: Duration) -> bool {
         let has_timed_out = |from: Instant| now.saturating_duration_since(from) > grace;
-        let all = self.known.lock();
+        let all = self.by_name.lock();
         match all.get(name) {
             Some(known) => {
                 known.links.is_empty() && (known.is_superseded || has_timed_out(known.links_changed_at.max(since)))
@@ -526,8 +526,8 @@ mod tests {
         assert!(!managers.is_lost(&name(1), start, later, grace));
         let much_later = later + Duration::from_secs(6);
         assert!(managers.is_lost(&name(1), start, much_later, grace));
-        managers.forget_lost(much_later, grace);
-        assert!(managers.known.lock().is_empty());
+        managers.forget_lost_managers(much_later, grace);
+        assert!(managers.by_name.lock().is_empty());
         assert!(
             managers.is_lost(&name(1), start, much_later, grace),
             "a manager stays lost after its entry is removed"
@@ -563,10 +563,10 @@ mod tests {
     /// P7: without this limit, only the senders' own windows would bound the number of unacked deliveries.
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
-        let (link, _receiver) = handle(IN_FLIGHT_MAX + 1);
+        let (link, _receiver) = handle(IN_FLIGHT_STANZAS_MAX + 1);
         let mut awaited = AckGuard::none();
         awaited.join(&AckGuard::none());
-        for _ in 0..=IN_FLIGHT_MAX {
+        for _ in 0..=IN_FLIGHT_STANZAS_MAX {
             assert!(link.try_deliver(message(), &awaited));
         }
         assert!(link.next().await.is_none());

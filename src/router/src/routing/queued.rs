@@ -16,7 +16,7 @@ const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a broadcast waits for a leader. This is longer than quorum recovery takes, because missed presence is never repeated.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most broadcast messages per shard that get [`BROADCAST_TIMEOUT`]. They are delivered in one burst, which must fit an outbox.
-pub const BROADCASTS_MAX: usize = 1_000;
+pub const BROADCASTS_PER_SHARD_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub struct QueuedForward {
@@ -43,7 +43,7 @@ impl QueuedForward {
     }
 
     /// Copies the stanza for the leader, with `guard` in place of its own guard.
-    pub fn for_leader(&self, guard: AckGuard) -> Forward {
+    pub fn copy_with_guard(&self, guard: AckGuard) -> Forward {
         match &self.forward {
             Forward::Single(RoutedStanza { stanza, ingress, .. }) => {
                 Forward::Single(RoutedStanza { stanza: stanza.clone(), ingress: *ingress, guard })
@@ -142,7 +142,7 @@ pub fn take_overdue_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<
 /// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of those are still in
 /// flight. If `is_congested`, broadcasts get the same short timeout as other stanzas.
 pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant, is_congested: bool) -> Vec<QueuedForward> {
-    let are_too_many = lane.unsent().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_MAX;
+    let are_too_many = lane.unsent().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_PER_SHARD_MAX;
     let is_late =
         |it: &QueuedForward| it.has_timed_out(now, is_congested || (are_too_many && it.forward.is_broadcast_message()));
     let late: Vec<_> = lane.unsent().filter(|it| is_late(it)).map(|it| it.forward.sender_and_recipient()).collect();
@@ -212,7 +212,7 @@ mod tests {
     fn room_broadcast_carries_its_leaders_term() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
-        let forward = QueuedForward::new(Forward::Broadcast(broadcast)).for_leader(AckGuard::none());
+        let forward = QueuedForward::new(Forward::Broadcast(broadcast)).copy_with_guard(AckGuard::none());
         assert!(matches!(forward, Forward::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
@@ -233,8 +233,8 @@ mod tests {
         lane.push(groupchat());
         assert_eq!(take_expired(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
         lane.push(room_broadcast(StanzaType::Presence(PresenceType::Unavailable)));
-        (0..=BROADCASTS_MAX).for_each(|_| lane.push(groupchat()));
-        assert_eq!(take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_MAX + 1);
+        (0..=BROADCASTS_PER_SHARD_MAX).for_each(|_| lane.push(groupchat()));
+        assert_eq!(take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_PER_SHARD_MAX + 1);
         assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");
     }
 }

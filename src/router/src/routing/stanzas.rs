@@ -22,7 +22,7 @@ impl RouterCore {
         let Some(to) = self.engine().recipient(&routed.stanza) else {
             return self.fail(routed, &Condition::RemoteServerNotFound.into());
         };
-        self.metrics.count_routed();
+        self.metrics.count_routed_stanza();
         let shard = shard_of(to.bare_str(), self.shards());
         self.send(shard, Forward::Single(routed));
     }
@@ -69,7 +69,7 @@ impl RouterCore {
             }
         }
         for (shard, recipients) in by_shard {
-            self.metrics.count_routed();
+            self.metrics.count_routed_stanza();
             let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
             self.send(shard, Forward::Broadcast(Broadcast { stanza, recipients, guard, term }));
         }
@@ -83,7 +83,7 @@ impl RouterCore {
     }
 
     /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the lanes are congested.
-    pub fn probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
+    pub fn send_presence_probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
         if self.lanes.is_congested() {
             return self.lanes.defer_probe(from.into(), to.into());
         }
@@ -141,7 +141,7 @@ impl RouterCore {
             guard.defer_response(SessionKey { number: session.number, epoch: epoch.0 }, &Arc::new(answer))
         };
         match stanza.error(error).is_some_and(is_deferred) {
-            true => self.metrics.count_bounced(),
+            true => self.metrics.count_bounced_stanza(),
             false => self.bounce(&stanza, error),
         }
         guard.done();
@@ -149,7 +149,7 @@ impl RouterCore {
 
     /// Answers a stanza with an error, unless it is a response itself.
     pub fn bounce(self: &Arc<Self>, stanza: &Envelope, error: &StanzaError) {
-        self.metrics.count_bounced();
+        self.metrics.count_bounced_stanza();
         let Some(answer) = stanza.error(error) else { return };
         if self.engine().recipient(&answer).is_some() {
             self.route(RoutedStanza { stanza: Arc::new(answer), ingress: None, guard: AckGuard::none() });

@@ -18,7 +18,7 @@ use crate::raft::types::{Entry, log_id};
 
 const GROUP: GroupId = GroupId(3);
 const ENTRY_COUNT: u64 = 20;
-const IDENTITY: &str = "id";
+const IDENTITY_KEY: &str = "id";
 
 fn entry(index: u64) -> Entry {
     let batch = codec::encode_batch(&[bytes::Bytes::from(format!("command {index}"))]);
@@ -40,7 +40,7 @@ async fn filled_directory() -> TempDir {
 async fn flushed_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-    disk.write_identity(IDENTITY, b"node 1").await.unwrap();
+    disk.write_identity(IDENTITY_KEY, b"node 1").await.unwrap();
     for index in 0..ENTRY_COUNT {
         disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
         if index == ENTRY_COUNT / 2 {
@@ -59,7 +59,7 @@ async fn count_entries(directory: &Path) -> Result<usize, OpenError> {
     found
 }
 
-fn journal(directory: &Path) -> PathBuf {
+fn journal_path(directory: &Path) -> PathBuf {
     let mut journals = fs::read_dir(directory.join("log")).unwrap().map(|file| file.unwrap().path());
     journals.find(|path| path.extension().is_some_and(|extension| extension == "jnl")).unwrap()
 }
@@ -68,9 +68,9 @@ fn journal(directory: &Path) -> PathBuf {
 fn copy_with_changed_journal(directory: &Path, change: impl FnOnce(&mut Vec<u8>)) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
     copy_all(directory, copy.path());
-    let mut bytes = marks::trim_preallocated(&fs::read(journal(copy.path())).unwrap()).to_vec();
+    let mut bytes = marks::trim_preallocated(&fs::read(journal_path(copy.path())).unwrap()).to_vec();
     change(&mut bytes);
-    fs::write(journal(copy.path()), bytes).unwrap();
+    fs::write(journal_path(copy.path()), bytes).unwrap();
     copy
 }
 
@@ -118,7 +118,7 @@ async fn written_entries_survive_reopening_the_directory() {
 #[tokio::test]
 async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
     let directory = filled_directory().await;
-    let bytes = fs::read(journal(directory.path())).unwrap();
+    let bytes = fs::read(journal_path(directory.path())).unwrap();
     let last = *mark_offsets(&bytes).last().unwrap();
     let mut refused = 0;
     for offset in (0..last - 64).step_by(61) {
@@ -148,7 +148,7 @@ async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity(
             refused += 1;
             continue;
         };
-        let (identity, log) = (disk.read_identity(IDENTITY).unwrap(), disk.load(GROUP).unwrap());
+        let (identity, log) = (disk.read_identity(IDENTITY_KEY).unwrap(), disk.load(GROUP).unwrap());
         let context = format!("{}: {identity:?}, {} entries", file.display(), log.entries.len());
         match identity {
             Some(_) => assert_eq!(log.entries.len(), ENTRY_COUNT as usize, "{context}"),
@@ -191,7 +191,7 @@ fn is_tables_directory(part: std::path::Component<'_>) -> bool {
 #[tokio::test]
 async fn zeroed_sector_in_durable_batches_fails_the_open() {
     let directory = filled_directory().await;
-    let bytes = fs::read(journal(directory.path())).unwrap();
+    let bytes = fs::read(journal_path(directory.path())).unwrap();
     let middle = mark_offsets(&bytes)[ENTRY_COUNT as usize / 2] / 512 * 512;
     let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle..middle + 512].fill(0));
     assert!(matches!(count_entries(copy.path()).await, Err(OpenError::Damaged { .. })));
@@ -200,7 +200,7 @@ async fn zeroed_sector_in_durable_batches_fails_the_open() {
 #[tokio::test]
 async fn a_damaged_directory_stays_refused() {
     let directory = filled_directory().await;
-    let bytes = fs::read(journal(directory.path())).unwrap();
+    let bytes = fs::read(journal_path(directory.path())).unwrap();
     let middle = mark_offsets(&bytes)[ENTRY_COUNT as usize / 2];
     let copy = copy_with_changed_journal(directory.path(), |bytes| bytes[middle + 3] ^= 1);
     for _ in 0..2 {
@@ -240,7 +240,7 @@ async fn torn_tail_that_was_never_durable_is_discarded() {
     disk.stop().await;
     assert_eq!(count_entries(crashed.path()).await.unwrap(), 2);
 
-    let whole = fs::read(journal(crashed.path())).unwrap();
+    let whole = fs::read(journal_path(crashed.path())).unwrap();
     let last = *mark_offsets(&whole).last().unwrap();
     for end in (last..marks::trim_preallocated(&whole).len()).step_by(3) {
         let torn = copy_with_changed_journal(crashed.path(), |bytes| bytes.truncate(end));

@@ -68,7 +68,7 @@ fn shard_commands() -> Vec<Command> {
         Command::MakeResumable { key, resumption },
         change(SessionChange::Interested),
         change(SessionChange::Presence(Some(available))),
-        change(SessionChange::Slot(crate::shard::state::FLAG_SLOT, Some(Default::default()))),
+        change(SessionChange::Slot(crate::shard::state::LEGACY_FLAG_SLOT, Some(Default::default()))),
         change(SessionChange::ReadsArchive(StoredId(6))),
         change(SessionChange::AddDirected(romeo.clone())),
         change(SessionChange::RemoveDirected(romeo.clone())),
@@ -137,7 +137,7 @@ fn membership() -> Membership {
 }
 
 /// A log with a leader's blank entry, a membership entry, and one entry with all commands.
-fn log(commands: &[Bytes]) -> Vec<Vec<u8>> {
+fn encode_log(commands: &[Bytes]) -> Vec<Vec<u8>> {
     let batch = codec::encode_batch(commands);
     let payloads = [EntryPayload::Blank, EntryPayload::Membership(membership()), EntryPayload::Normal(batch)];
     (1..)
@@ -161,7 +161,7 @@ fn replay(log: &[Vec<u8>], mut apply: impl FnMut(u64, &[u8]) -> String) -> Vec<S
         .collect()
 }
 
-fn snapshot(state: Bytes) -> Vec<u8> {
+fn snapshot_record(state: Bytes) -> Vec<u8> {
     let last = Some(log_id(3, 3));
     let last_membership = StoredMembership::new(Some(log_id(3, 2)), membership());
     let meta = SnapshotMeta { last_log_id: last, last_membership };
@@ -176,7 +176,7 @@ fn read_snapshots(records: &[Vec<u8>], read: impl Fn(&[u8]) -> String) -> Vec<St
 #[test]
 fn golden_shard_log_replays_to_the_same_state() {
     let commands: Vec<_> = shard_commands().iter().map(Command::encode).collect();
-    formats::check(FOLDER, "shard-log", &log(&commands), |records| {
+    formats::check(FOLDER, "shard-log", &encode_log(&commands), |records| {
         let mut state = ShardState::default();
         replay(records, |_, command| {
             let command = Command::decode(command).expect("a command");
@@ -194,7 +194,7 @@ fn golden_shard_snapshot_decodes_to_the_same_state() {
         for command in commands {
             state.apply(command.clone());
         }
-        records.push(snapshot(state.encode()));
+        records.push(snapshot_record(state.encode()));
     }
     formats::check(FOLDER, "shard-snapshot", &records, |records| {
         read_snapshots(records, |state| {
@@ -225,7 +225,7 @@ fn golden_meta_log_and_snapshot_yield_the_same_state() {
     for (index, command) in (1..).zip(meta_commands()) {
         state.apply(index, command);
     }
-    formats::check(FOLDER, "meta-snapshot", &[snapshot(state.encode())], |records| {
+    formats::check(FOLDER, "meta-snapshot", &[snapshot_record(state.encode())], |records| {
         read_snapshots(records, |state| format!("{:?}", MetaState::decode(state).expect("a state")))
     });
 }

@@ -263,7 +263,7 @@ async fn partitioned_leader_steps_down_and_reports_its_proposal_undecided() {
 
 #[tokio::test]
 async fn a_follower_that_missed_purged_entries_gets_a_snapshot() {
-    let settings = RaftSettings { snapshot_every: 10, keep_entries: 2, ..settings() };
+    let settings = RaftSettings { entries_between_snapshots: 10, entries_kept_after_snapshot: 2, ..settings() };
     let cluster = Cluster::in_memory(3, 3, settings).await;
     cluster.propose("first").await;
     let lagging = cluster.leader().await % 3 + 1;
@@ -281,7 +281,7 @@ async fn a_follower_that_missed_purged_entries_gets_a_snapshot() {
 
 #[tokio::test]
 async fn state_survives_a_restart_of_all_nodes() {
-    let settings = RaftSettings { snapshot_every: 10, keep_entries: 2, ..settings() };
+    let settings = RaftSettings { entries_between_snapshots: 10, entries_kept_after_snapshot: 2, ..settings() };
     let mut cluster = Cluster::on_disk(3, settings).await;
     for _ in 0..25 {
         cluster.propose("before").await;

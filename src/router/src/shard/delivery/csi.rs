@@ -9,24 +9,24 @@ use std::sync::Arc;
 use vesta_xmpp::{Envelope, Flags};
 
 /// The maximum number of buffered stanzas (P7). One more stanza flushes the buffer.
-pub const BUFFERED_MAX: usize = 256;
+pub const BUFFERED_STANZAS_MAX: usize = 256;
 /// The maximum size of the buffer in bytes, so that a flush fits into the outbox.
-const BYTES_MAX: usize = 512 << 10;
+const BUFFERED_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Debug, Default)]
 pub struct CsiBuffer {
     stanzas: Vec<Arc<Envelope>>,
     /// Whether the client was already inactive under an earlier leader, so that the stanzas buffered there may be lost.
-    pub may_have_missed: bool,
+    pub may_have_missed_stanzas: bool,
 }
 
 impl CsiBuffer {
-    pub fn level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::of(self.stanzas.len(), BUFFERED_MAX)
+    pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
+        vesta_telemetry::QueueLevel::of(self.stanzas.len(), BUFFERED_STANZAS_MAX)
     }
 
-    pub fn new(may_have_missed: bool) -> Self {
-        Self { stanzas: Vec::new(), may_have_missed }
+    pub fn new(may_have_missed_stanzas: bool) -> Self {
+        Self { stanzas: Vec::new(), may_have_missed_stanzas }
     }
 
     /// Buffers a stanza, replacing any older one that it supersedes. Returns `false` if the buffer must be flushed and the stanza sent
@@ -43,7 +43,7 @@ impl CsiBuffer {
             |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
         self.stanzas.retain(|older| !is_out_of_date(older));
         let bytes: usize = self.stanzas.iter().chain([stanza]).map(|it| it.weight()).sum();
-        if self.stanzas.len() >= BUFFERED_MAX || bytes > BYTES_MAX {
+        if self.stanzas.len() >= BUFFERED_STANZAS_MAX || bytes > BUFFERED_BYTES_MAX {
             return false;
         }
         self.stanzas.push(stanza.clone());
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn csi_buffer_size_is_bounded() {
         let mut buffer = CsiBuffer::default();
-        for number in 0..BUFFERED_MAX {
+        for number in 0..BUFFERED_STANZAS_MAX {
             assert!(buffer.try_buffer(&presence(&format!("room@example.com/{number}"), "away")));
         }
         assert!(buffer.try_buffer(&presence("room@example.com/0", "xa")), "it replaces an older presence");

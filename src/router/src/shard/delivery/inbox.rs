@@ -22,32 +22,32 @@ pub enum Arrival {
 /// The sequence numbers of a session's inbound frames. An idle inbox owns no heap memory.
 #[derive(Debug, Default)]
 pub struct Inbox {
-    received: u64,
+    received_up_to: u64,
     /// The highest sequence number up to which all frames are finished.
-    accepted: u64,
+    accepted_up_to: u64,
     /// The last frame that may have been sent to an earlier leader.
-    last_inherited: u64,
-    /// Finished frames after `accepted`, sorted. Bounded by the manager's window.
-    finished: Vec<u64>,
-    /// Copies of all frames after `accepted`, for the next leader in a leadership transfer. Empty in a single process.
+    last_inherited_sequence: u64,
+    /// Finished frames after `accepted_up_to`, sorted. Bounded by the manager's window.
+    finished_out_of_order: Vec<u64>,
+    /// Copies of all frames after `accepted_up_to`, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<Inbound>,
 }
 
 impl Inbox {
     /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
-        Self { received: accepted.0, accepted: accepted.0, last_inherited: sent.0, ..Self::default() }
+        Self { received_up_to: accepted.0, accepted_up_to: accepted.0, last_inherited_sequence: sent.0, ..Self::default() }
     }
 
     pub fn register(&mut self, sequence: Sequence) -> Arrival {
-        if sequence.0 <= self.received {
+        if sequence.0 <= self.received_up_to {
             return Arrival::Duplicate;
         }
-        if sequence.0 - self.received > 1 {
+        if sequence.0 - self.received_up_to > 1 {
             return Arrival::Gap;
         }
-        self.received = sequence.0;
-        if sequence.0 <= self.last_inherited { Arrival::Repeated } else { Arrival::Next }
+        self.received_up_to = sequence.0;
+        if sequence.0 <= self.last_inherited_sequence { Arrival::Repeated } else { Arrival::Next }
     }
 
     /// Like [`Inbox::register`], and keeps a new frame until it is accepted.
@@ -61,56 +61,56 @@ impl Inbox {
 
     /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
-        let accepted = self.advance(sequence)?;
+        let accepted = self.advance_accepted_prefix(sequence)?;
         if self.is_settled() {
             self.frames = VecDeque::new();
         } else {
-            self.frames.drain(..self.frames.len().saturating_sub(self.received.saturating_sub(self.accepted) as usize));
+            self.frames.drain(..self.frames.len().saturating_sub(self.received_up_to.saturating_sub(self.accepted_up_to) as usize));
         }
         Some(accepted)
     }
 
-    fn advance(&mut self, sequence: Sequence) -> Option<Sequence> {
-        if sequence.0 <= self.accepted {
+    fn advance_accepted_prefix(&mut self, sequence: Sequence) -> Option<Sequence> {
+        if sequence.0 <= self.accepted_up_to {
             return None;
         }
         // Fast path: the frames finish in order.
-        if sequence.0 == self.accepted + 1 && self.finished.is_empty() {
-            self.accepted = sequence.0;
+        if sequence.0 == self.accepted_up_to + 1 && self.finished_out_of_order.is_empty() {
+            self.accepted_up_to = sequence.0;
             return Some(sequence);
         }
-        if let Err(at) = self.finished.binary_search(&sequence.0) {
-            self.finished.insert(at, sequence.0);
+        if let Err(at) = self.finished_out_of_order.binary_search(&sequence.0) {
+            self.finished_out_of_order.insert(at, sequence.0);
         }
         let prefix_length =
-            self.finished.iter().zip(self.accepted + 1..).take_while(|(done, next)| **done == *next).count();
+            self.finished_out_of_order.iter().zip(self.accepted_up_to + 1..).take_while(|(done, next)| **done == *next).count();
         if prefix_length == 0 {
             return None;
         }
-        self.finished.drain(..prefix_length);
-        self.accepted += prefix_length as u64;
-        if self.finished.is_empty() {
-            self.finished = Vec::new();
+        self.finished_out_of_order.drain(..prefix_length);
+        self.accepted_up_to += prefix_length as u64;
+        if self.finished_out_of_order.is_empty() {
+            self.finished_out_of_order = Vec::new();
         }
-        Some(Sequence(self.accepted))
+        Some(Sequence(self.accepted_up_to))
     }
 
     /// Whether every received frame is done.
     pub fn is_settled(&self) -> bool {
-        self.accepted == self.received
+        self.accepted_up_to == self.received_up_to
     }
 
     pub fn accepted(&self) -> Sequence {
-        Sequence(self.accepted)
+        Sequence(self.accepted_up_to)
     }
 
     pub fn received(&self) -> Sequence {
-        Sequence(self.received)
+        Sequence(self.received_up_to)
     }
 
     /// The last frame that this or an earlier leader may have processed.
     pub fn last_seen(&self) -> Sequence {
-        Sequence(self.received.max(self.last_inherited))
+        Sequence(self.received_up_to.max(self.last_inherited_sequence))
     }
 
     /// The frames after the accepted prefix, which are kept for a hand-over.

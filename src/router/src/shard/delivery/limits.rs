@@ -13,7 +13,7 @@ use super::outbox::BYTES_MAX;
 /// The most bytes in all outboxes of one account. Beyond that, a session with a backlog ends when it gets another stanza.
 const ACCOUNT_BYTES_MAX: usize = 4 * BYTES_MAX;
 /// The outbox size from which a session counts as having a backlog. The account limit never ends a session below it.
-const BACKLOG_BYTES: usize = BYTES_MAX / 8;
+const BACKLOG_THRESHOLD_BYTES: usize = BYTES_MAX / 8;
 
 /// Marks a session whose client has a large backlog but keeps confirming stanzas. Each such session holds a clone, so the reference count
 /// shows without a lock whether a shard has any.
@@ -22,7 +22,7 @@ pub(super) struct SlowReader(Arc<()>);
 
 impl Mailbox {
     pub(super) fn has_backlog(&self) -> bool {
-        self.outbox.bytes() >= BACKLOG_BYTES
+        self.outbox.bytes() >= BACKLOG_THRESHOLD_BYTES
     }
 
     /// Updates the slow-reader marker after the client has confirmed stanzas. A client that reads nothing is never marked, so its session

@@ -74,7 +74,7 @@ impl Mailbox {
     /// Marks the session as detached, and releases the senders of stanzas that cannot be replicated.
     pub(super) fn detach(&mut self) -> ReleasedGuards {
         self.is_detached = true;
-        self.outbox.release_unreplicable()
+        self.outbox.release_unreplicable_guards()
     }
 
     /// The session's sequence numbers, as a manager that had received the stanzas up to `last` would report them.
@@ -164,7 +164,7 @@ impl Mailbox {
     pub(super) fn end_csi_buffering(&mut self) -> bool {
         let Some(mut csi_buffer) = self.csi_buffer.take() else { return false };
         self.enqueue_all(&csi_buffer.take());
-        csi_buffer.may_have_missed
+        csi_buffer.may_have_missed_stanzas
     }
 
     /// Marks the session as lagging if it has unsent stanzas, so that the link's writer drains the outbox.

@@ -134,11 +134,11 @@ impl Delivery {
     }
 
     /// How full the sessions' outboxes and their CSI buffers are.
-    pub fn levels(&self) -> (QueueLevel, QueueLevel) {
+    pub fn queue_levels(&self) -> (QueueLevel, QueueLevel) {
         let sessions = self.sessions.lock();
         let all = || sessions.iter().flat_map(HashMap::values);
-        let buffers = all().filter_map(|mailbox| mailbox.csi_buffer.as_ref()).map(|buffer| buffer.level());
-        (all().map(|mailbox| mailbox.outbox.level()).collect(), buffers.collect())
+        let buffers = all().filter_map(|mailbox| mailbox.csi_buffer.as_ref()).map(|buffer| buffer.queue_level());
+        (all().map(|mailbox| mailbox.outbox.queue_level()).collect(), buffers.collect())
     }
 
     /// Creates the mailbox of a session that was just bound over `link`.
@@ -181,7 +181,7 @@ impl Delivery {
     }
 
     /// Records that the client has become active or inactive. Returns whether it may have missed presence that an earlier leader buffered.
-    pub fn set_state(&self, number: u64, epoch: Epoch, state: ClientState, was_inactive_before: bool) -> bool {
+    pub fn set_client_state(&self, number: u64, epoch: Epoch, state: ClientState, was_inactive_before: bool) -> bool {
         let mut missed = false;
         self.update_in_epoch(number, epoch, |mailbox| match state {
             ClientState::Inactive => {
@@ -265,7 +265,7 @@ impl Delivery {
     pub fn link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
         let mut guard = self.sessions.lock();
         let Some(sessions) = guard.as_mut() else { return false };
-        for lost in in_flight.iter().filter(|lost| self.has_sent(lost)) {
+        for lost in in_flight.iter().filter(|lost| self.was_sent_in_this_term(lost)) {
             restore_guard(sessions, lost);
         }
         let mut released = ReleasedGuards::new();
@@ -273,7 +273,7 @@ impl Delivery {
             mailbox.link = None;
             mailbox.lagging = false;
             if mailbox.is_detached {
-                released.extend(mailbox.outbox.release_unreplicable());
+                released.extend(mailbox.outbox.release_unreplicable_guards());
             }
         }
         drop(guard);
@@ -284,12 +284,12 @@ impl Delivery {
     /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again or ends. Returns
     /// `false` if the leadership that sent it has ended.
     pub fn on_refused(&self, refused: &InFlightStanza) -> bool {
-        self.has_sent(refused)
+        self.was_sent_in_this_term(refused)
             && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.
-    pub fn has_sent(&self, sent: &InFlightStanza) -> bool {
+    pub fn was_sent_in_this_term(&self, sent: &InFlightStanza) -> bool {
         (sent.shard, sent.term) == (self.shard, self.term)
     }
 

@@ -22,7 +22,7 @@ use crate::routing::{AckGuard, MessageId};
 
 /// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.
 pub const STANZAS_MAX: usize = 2_000;
-const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_MAX);
+const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_PER_SHARD_MAX);
 /// The most bytes in an outbox, as measured by [`Envelope::weight`].
 pub const BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `BYTES_MAX` bytes.
@@ -66,7 +66,7 @@ fn is_bulk(stanza: &Envelope) -> bool {
 #[derive(Clone, Copy, Debug, Default)]
 struct OutboxUsage {
     bytes: usize,
-    bulk: usize,
+    bulk_stanzas: usize,
     bulk_bytes: usize,
     /// The number of placeholders for dropped stanzas. They count only towards the hard limit.
     placeholders: usize,
@@ -80,7 +80,7 @@ impl OutboxUsage {
         let weight = stanza.weight();
         self.bytes += weight;
         if is_bulk(stanza) {
-            self.bulk += 1;
+            self.bulk_stanzas += 1;
             self.bulk_bytes += weight;
         }
     }
@@ -92,7 +92,7 @@ impl OutboxUsage {
         let weight = stanza.weight();
         self.bytes -= weight;
         if is_bulk(stanza) {
-            self.bulk -= 1;
+            self.bulk_stanzas -= 1;
             self.bulk_bytes -= weight;
         }
     }
@@ -110,15 +110,15 @@ pub struct Outbox {
     /// The first stanza's number. `None` until the manager has announced the session.
     first_sequence: Option<u64>,
     /// How many of `stanzas` were sent to the link.
-    sent: usize,
+    sent_count: usize,
     /// The last stanza that the client is known to have.
-    delivered: u64,
+    delivered_up_to: u64,
     /// The ids of the stored messages that this outbox has ever held, or that the manager announced.
     seen_messages: ReceivedMessages,
 }
 
 impl Outbox {
-    pub fn level(&self) -> vesta_telemetry::QueueLevel {
+    pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
         vesta_telemetry::QueueLevel::of(self.stanzas.len() - self.usage.placeholders, STANZAS_MAX)
     }
 
@@ -143,11 +143,11 @@ impl Outbox {
     }
 
     pub fn is_full_for(&self, stanza: &Envelope) -> bool {
-        let OutboxUsage { bulk, bulk_bytes, placeholders, .. } = self.usage;
+        let OutboxUsage { bulk_stanzas, bulk_bytes, placeholders, .. } = self.usage;
         let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.usage.bytes + stanza.weight());
         // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
         let is_full_without_bulk =
-            stanzas - bulk >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
+            stanzas - bulk_stanzas >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
         is_full_without_bulk || stanzas >= STANZAS_WITH_BULK_MAX || bytes > 2 * BYTES_MAX
     }
 
@@ -169,7 +169,7 @@ impl Outbox {
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
         let (stanzas, bytes) = (self.stanzas.len(), self.usage.bytes);
-        let has_many = stanzas - self.usage.bulk >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
+        let has_many = stanzas - self.usage.bulk_stanzas >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
         (has_many && 2 * selected().count() >= stanzas)
             || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
     }
@@ -256,45 +256,45 @@ impl Outbox {
     }
 
     /// Releases the guards of stanzas that cannot be replicated: broadcasts, and stanzas without an id.
-    pub fn release_unreplicable(&mut self) -> ReleasedGuards {
-        self.release(|stanza| MessageId::of_account_message(stanza).is_none())
+    pub fn release_unreplicable_guards(&mut self) -> ReleasedGuards {
+        self.release_guards(|stanza| MessageId::of_account_message(stanza).is_none())
     }
 
     /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the receipt arrives.
     pub fn take_guard(&mut self) -> AckGuard {
-        let last = self.sent.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
+        let last = self.sent_count.checked_sub(1).and_then(|last| self.stanzas.get_mut(last));
         last.map(|last| std::mem::take(&mut last.guard)).unwrap_or_default()
     }
 
     /// The next stanza to send, with its sequence number. `None` if all are sent, or if the sequence numbers are still unknown.
     pub fn next_unsent(&mut self) -> Option<(Sequence, Arc<Envelope>)> {
-        let number = self.first_sequence? + self.sent as u64;
-        let stanza = self.stanzas.get(self.sent)?.stanza.clone();
-        self.sent += 1;
+        let number = self.first_sequence? + self.sent_count as u64;
+        let stanza = self.stanzas.get(self.sent_count)?.stanza.clone();
+        self.sent_count += 1;
         Some((Sequence(number), stanza))
     }
 
     /// Marks the stanza from the last [`Outbox::next_unsent`] as unsent again, because the link was full.
     pub fn undo_send(&mut self) {
-        self.sent -= 1;
+        self.sent_count -= 1;
     }
 
     pub fn has_unsent(&self) -> bool {
-        self.first_sequence.is_some() && self.sent < self.stanzas.len()
+        self.first_sequence.is_some() && self.sent_count < self.stanzas.len()
     }
 
     /// Drops the confirmed stanzas. Numbers that were never sent are ignored.
     pub fn confirm(&mut self, up_to: Sequence) -> ReleasedGuards {
         let Some(first) = self.first_sequence else { return ReleasedGuards::new() };
-        self.delivered = self.delivered.max(up_to.0.min(first - 1 + self.sent as u64));
-        let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent as u64) as usize;
+        self.delivered_up_to = self.delivered_up_to.max(up_to.0.min(first - 1 + self.sent_count as u64));
+        let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent_count as u64) as usize;
         let mut released = ReleasedGuards::new();
         for Unconfirmed { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.usage.remove(&stanza);
             released.extend(Some(guard).filter(AckGuard::is_awaited));
         }
         self.first_sequence = Some(first + confirmed as u64);
-        self.sent -= confirmed;
+        self.sent_count -= confirmed;
         if self.stanzas.is_empty() {
             self.stanzas = VecDeque::new();
         }
@@ -306,11 +306,11 @@ impl Outbox {
     pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> ReleasedGuards {
         let mut released = self.confirm(delivered);
         let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
-        self.delivered = self.delivered.max(delivered.0.min(received.0));
+        self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
-        self.sent = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent);
+        self.sent_count = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent_count);
         let received_stanzas =
-            self.stanzas.iter_mut().take(self.sent).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
+            self.stanzas.iter_mut().take(self.sent_count).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
         released.extend(received_stanzas.filter(AckGuard::is_awaited));
         self.remove_unsent_placeholders();
         released
@@ -375,7 +375,7 @@ impl Outbox {
 
     /// Whether some unacked stanzas are only at the manager.
     pub fn is_incomplete(&self) -> bool {
-        self.first_sequence.is_some_and(|first| first > self.delivered.saturating_add(1))
+        self.first_sequence.is_some_and(|first| first > self.delivered_up_to.saturating_add(1))
     }
 
     /// Prepends unacked stanzas that an earlier leader sent, ending at `last`. They are ignored if that leaves a gap or
@@ -391,7 +391,7 @@ impl Outbox {
             return; // More stanzas than were ever sent: the manager is faulty.
         }
         self.first_sequence = Some(first - count);
-        self.sent += stanzas.len();
+        self.sent_count += stanzas.len();
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
         let restored =
@@ -404,7 +404,7 @@ impl Outbox {
         let Some(first) = self.first_sequence.filter(|_| self.is_incomplete()) else { return };
         let Some(overlap) = last.0.saturating_add(1).checked_sub(first) else { return };
         stanzas.truncate(stanzas.len().saturating_sub(overlap as usize));
-        stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered) as usize));
+        stanzas.drain(..stanzas.len().saturating_sub((first - 1 - self.delivered_up_to) as usize));
         self.restore(Sequence(first - 1), stanzas);
     }
 
@@ -412,29 +412,29 @@ impl Outbox {
     /// missing.
     pub fn progress(&self) -> Option<(Sequence, Sequence)> {
         let first = self.first_sequence.filter(|_| !self.is_incomplete())?;
-        Some((Sequence(first - 1 + self.sent as u64), Sequence(first - 1)))
+        Some((Sequence(first - 1 + self.sent_count as u64), Sequence(first - 1)))
     }
 
     /// The sent but unconfirmed stanzas, oldest first.
     pub fn sent(&self) -> impl Iterator<Item = &Arc<Envelope>> {
-        self.stanzas.iter().take(self.sent).map(|it| &it.stanza)
+        self.stanzas.iter().take(self.sent_count).map(|it| &it.stanza)
     }
 
     pub fn unsent(&self) -> impl Iterator<Item = &Arc<Envelope>> {
-        self.stanzas.iter().skip(self.sent).map(|it| &it.stanza)
+        self.stanzas.iter().skip(self.sent_count).map(|it| &it.stanza)
     }
 
     /// Drops the sent stanzas and the sequence numbers, so that the manager's newer state can replace them.
     pub fn forget_sent(&mut self) {
-        for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent) {
+        for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent_count) {
             self.usage.remove(&stanza);
         }
-        (self.first_sequence, self.sent, self.delivered) = (None, 0, 0);
+        (self.first_sequence, self.sent_count, self.delivered_up_to) = (None, 0, 0);
     }
 
     /// The stanzas that were not sent or may not have arrived, oldest first.
     pub fn into_unreceived(self) -> Vec<Unconfirmed> {
-        let sent = self.sent;
+        let sent = self.sent_count;
         let unreceived = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());
         unreceived.map(|(_, it)| it).collect()
     }
@@ -444,7 +444,7 @@ impl Outbox {
     }
 
     /// The sorted ids of the stored messages whose senders still wait for an ack.
-    pub fn awaited_ids(&self) -> Vec<StoredId> {
+    pub fn stored_ids_awaiting_ack(&self) -> Vec<StoredId> {
         let awaited = self.stanzas.iter().filter(|it| it.guard.is_awaited() && it.stanza.account_stored_id() > 0);
         let mut awaited: Vec<_> = awaited.map(|it| StoredId(it.stanza.account_stored_id())).collect();
         awaited.sort_unstable();
@@ -452,7 +452,7 @@ impl Outbox {
     }
 
     /// Releases the guards of the stanzas that match `is_safe`.
-    pub fn release(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> ReleasedGuards {
+    pub fn release_guards(&mut self, is_safe: impl Fn(&Envelope) -> bool) -> ReleasedGuards {
         let safe = self.stanzas.iter_mut().filter(|it| is_safe(&it.stanza));
         safe.map(|it| std::mem::take(&mut it.guard)).filter(AckGuard::is_awaited).collect()
     }

@@ -49,13 +49,13 @@ impl Delivery {
     }
 
     /// The ids of a session's stored messages whose senders still wait for an ack.
-    pub fn awaited_ids(&self, key: SessionKey) -> Vec<StoredId> {
-        self.read(key, |mailbox| mailbox.outbox.awaited_ids())
+    pub fn stored_ids_awaiting_ack(&self, key: SessionKey) -> Vec<StoredId> {
+        self.read(key, |mailbox| mailbox.outbox.stored_ids_awaiting_ack())
     }
 
     /// Releases the guards of a session's stanzas that match `is_safe`.
-    pub fn release(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
-        complete_guards(self.update_mailbox(key.number, |mailbox| mailbox.outbox.release(is_safe)));
+    pub fn release_guards(&self, key: SessionKey, is_safe: impl Fn(&Envelope) -> bool) {
+        complete_guards(self.update_mailbox(key.number, |mailbox| mailbox.outbox.release_guards(is_safe)));
     }
 
     /// The ids of a session's stored messages after `delivered`.

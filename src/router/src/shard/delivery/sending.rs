@@ -27,7 +27,7 @@ struct Outgoing<'a> {
 }
 
 /// The target sessions of each link.
-type Frames = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
+type TargetsByManager = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
 
 impl Delivery {
     /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
@@ -42,7 +42,7 @@ impl Delivery {
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
         let outgoing =
             Outgoing { stanza, entry: BroadcastEntry::from_envelope(stanza), target_count: targets.len(), guard };
-        let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), Frames::new());
+        let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), TargetsByManager::new());
         let mut searched_links = Vec::new();
         let mut sessions = self.sessions.lock();
         let sessions = sessions.as_mut()?;
@@ -79,7 +79,7 @@ impl Delivery {
             }
         }
         // Send under the lock, to keep each session's sequence numbers in order. Sending never blocks.
-        self.send(frames, sessions, outgoing);
+        self.send_frames(frames, sessions, outgoing);
         Some(backlogged)
     }
 
@@ -144,10 +144,10 @@ impl Delivery {
         }
     }
 
-    fn send(&self, frames: Frames, sessions: &mut HashMap<u64, Mailbox>, outgoing: Outgoing<'_>) {
+    fn send_frames(&self, frames: TargetsByManager, sessions: &mut HashMap<u64, Mailbox>, outgoing: Outgoing<'_>) {
         for (link, targets) in frames {
             let numbers: SmallVec<[u64; 2]> = targets.iter().map(|target| target.session).collect();
-            if link.try_deliver(self.frame(targets, outgoing.stanza.clone()), outgoing.guard) {
+            if link.try_deliver(self.delivery_frame(targets, outgoing.stanza.clone()), outgoing.guard) {
                 continue;
             }
             for number in numbers {
@@ -194,11 +194,11 @@ impl Delivery {
         let target = Target { session: number, epoch: mailbox.epoch, sequence };
         let guard = mailbox.outbox.take_guard();
         // Send under the lock, so that a duplicate of the stanza finds its guard either in the outbox or on the link.
-        let _is_sent = link.deliver(permit, self.frame(vec![target], stanza), &guard);
+        let _is_sent = link.deliver(permit, self.delivery_frame(vec![target], stanza), &guard);
         Some(guard)
     }
 
-    fn frame(&self, targets: Vec<Target>, stanza: Arc<Envelope>) -> ToManager {
+    fn delivery_frame(&self, targets: Vec<Target>, stanza: Arc<Envelope>) -> ToManager {
         ToManager::Deliver { shard: self.shard, term: self.term, targets, stanza, receipt: 0, trace: Trace::NONE }
     }
 }

@@ -184,7 +184,7 @@ fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
     delivery.on_stream_ended(KEY);
     delivery.deliver(&[KEY], &entry("late", 20), &awaited);
     assert_eq!(received(&mut receiver), [(1, 1, "in flight".into())]);
-    assert_eq!(delivery.awaited_ids(KEY), [StoredId(10), StoredId(20)]);
+    assert_eq!(delivery.stored_ids_awaiting_ack(KEY), [StoredId(10), StoredId(20)]);
 }
 
 /// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
@@ -320,7 +320,7 @@ fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.on_bound(KEY, link.clone());
-    assert!(!delivery.set_state(1, Epoch(1), ClientState::Inactive, false));
+    assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, false));
     delivery.deliver(&[KEY], &presence("away"), &AckGuard::none());
     delivery.deliver(&[KEY], &presence("xa"), &AckGuard::none());
     assert_eq!(received(&mut receiver), []);
@@ -333,7 +333,7 @@ fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
         assert_eq!(next.as_ref().map(|(sequence, id)| (*sequence, &**id)), expected);
     }
     delivery.deliver(&[KEY], &presence("dnd"), &AckGuard::none());
-    assert!(!delivery.set_state(1, Epoch(1), ClientState::Active, false));
+    assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
     assert!(next_frame(&delivery, &link).is_some());
     assert!(next_frame(&delivery, &link).is_none());
     delivery.deliver(&[KEY], &presence("chat"), &AckGuard::none());
@@ -345,9 +345,9 @@ fn new_leader_assumes_an_already_inactive_client_missed_presence() {
     let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     delivery.on_announced(KEY, link, SessionProgress::default());
-    assert!(!delivery.set_state(1, Epoch(1), ClientState::Inactive, true));
-    assert!(delivery.set_state(1, Epoch(1), ClientState::Active, false));
-    assert!(!delivery.set_state(1, Epoch(1), ClientState::Active, false));
+    assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, true));
+    assert!(delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
+    assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
 }
 
 #[test]

@@ -33,10 +33,10 @@ fn first_batch(redeliveries: impl Iterator<Item = Redelivery>) -> Vec<Redelivery
 impl Failover {
     /// Replicates these sessions' unacked messages or their ids, then releases their senders. Messages that fail to replicate or do not fit
     /// into one proposal are left for the next call.
-    pub async fn replicate_and_release(&self, sessions: &[SessionKey]) {
+    pub async fn replicate_and_release_senders(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
         let redelivery =
-            |key: &SessionKey| Redelivery { key: *key, to_add: self.delivery.awaited_ids(*key), to_remove: Vec::new() };
+            |key: &SessionKey| Redelivery { key: *key, to_add: self.delivery.stored_ids_awaiting_ack(*key), to_remove: Vec::new() };
         let redeliveries = first_batch(sessions.iter().map(redelivery));
         if redeliveries.is_empty() {
             return;
@@ -44,7 +44,7 @@ impl Failover {
         if self.state.propose(Command::TrackRedeliveries { redeliveries: redeliveries.clone() }).await.is_ok() {
             for Redelivery { key, to_add, .. } in redeliveries {
                 self.delivery
-                    .release(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
+                    .release_guards(key, |stanza| to_add.binary_search(&StoredId(stanza.account_stored_id())).is_ok());
             }
         }
     }
@@ -83,7 +83,7 @@ impl Failover {
 
     /// Queues earlier leaders' pending redeliveries ahead of new stanzas (P3).
     pub fn redeliver_all(self: &Arc<Self>) {
-        self.redeliver_replicated();
+        self.redeliver_replicated_messages();
         for key in self.sessions_with_pending_redeliveries() {
             if let Some(account) = self.state.account_of(key) {
                 self.enqueue(&account, Event::Redeliver(key.number));

@@ -21,7 +21,7 @@ use crate::shard::state::{Checkpoint, Command, Record};
 /// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
 /// The most bytes of unacked stanzas in a checkpoint. With more, the session does not survive a leader change.
-const BYTES_MAX: usize = 64 * 1024;
+const CHECKPOINT_BYTES_MAX: usize = 64 * 1024;
 
 impl Failover {
     /// Replicates checkpoints of the sessions that have no manager and no frame in progress.
@@ -53,7 +53,7 @@ impl Failover {
             }
         });
         // A session's presence frame stays in progress until its echo is delivered, so release it. The next leader refreshes presence.
-        absent.iter().for_each(|key| self.delivery.release(*key, |stanza| stanza.is_ephemeral()));
+        absent.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
         self.save_checkpoints(&absent).await;
     }
 
@@ -65,7 +65,7 @@ impl Failover {
             return None;
         }
         let (progress, unacknowledged) = self.delivery.checkpoint_data(key)?;
-        if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > BYTES_MAX {
+        if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > CHECKPOINT_BYTES_MAX {
             return None;
         }
         Some(Checkpoint { key, frames: self.checkpoint_frames(&record, progress, unacknowledged) })
@@ -81,14 +81,14 @@ impl Failover {
         let key = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
         let last = progress.received;
-        let mut frames = vec![self.announcement(record, progress)];
+        let mut frames = vec![self.encode_announcement(record, progress)];
         if !stanzas.is_empty() {
             frames.push(ToRouter::Restore { session, epoch, last, stanzas }.to_bytes());
         }
         frames
     }
 
-    fn announcement(&self, record: &Record, progress: SessionProgress) -> Bytes {
+    fn encode_announcement(&self, record: &Record, progress: SessionProgress) -> Bytes {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
@@ -114,7 +114,7 @@ impl Failover {
         let key = record.session.key;
         let (received_messages, high_water_marks) =
             (self.delivery.delivered_messages(key, delivered), self.delivery.high_water_marks(key, delivered));
-        self.announcement(
+        self.encode_announcement(
             record,
             SessionProgress {
                 received: delivered,

@@ -22,7 +22,7 @@ pub struct DedupWindow {
     /// The deduplication keys of recent stanzas.
     pub dedup_table: Arc<DedupTable>,
     /// When the window last advanced.
-    last_advanced: Mutex<Instant>,
+    last_advanced_at: Mutex<Instant>,
     /// The earliest timestamp that the id of a newly stored message may have.
     min_timestamp: AtomicU64,
 }
@@ -31,7 +31,7 @@ impl DedupWindow {
     pub fn new(window_start: WindowStart, dedup_table: Arc<DedupTable>) -> Self {
         Self {
             dedup_table,
-            last_advanced: Mutex::new(clock::instant()),
+            last_advanced_at: Mutex::new(clock::instant()),
             min_timestamp: AtomicU64::new(window_start.newest.0),
         }
     }
@@ -42,10 +42,10 @@ impl DedupWindow {
     }
 
     fn is_due(&self, now: Instant) -> bool {
-        let mut last_advanced = self.last_advanced.lock();
-        let is_due = now.saturating_duration_since(*last_advanced) >= ROTATION_INTERVAL;
+        let mut last_advanced_at = self.last_advanced_at.lock();
+        let is_due = now.saturating_duration_since(*last_advanced_at) >= ROTATION_INTERVAL;
         if is_due {
-            *last_advanced = now;
+            *last_advanced_at = now;
         }
         is_due
     }

@@ -32,7 +32,7 @@ pub enum ExpiryAction {
 
 /// This leader's view of the detached sessions. All sets are bounded by the replicated state.
 #[derive(Debug, Default)]
-pub(super) struct Detached {
+pub(super) struct DetachedSessions {
     /// The expiry time of each detached session, by session number.
     deadlines: Mutex<HashMap<u64, Instant>>,
     /// The detached sessions that no manager holds.
@@ -80,7 +80,7 @@ impl Failover {
     }
 
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
-    pub(super) fn replicate_abandoned(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
+    pub(super) fn replicate_abandoned_sessions(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
         let known = std::mem::take(&mut *self.detached.abandoned.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
             let lost = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now));
@@ -112,7 +112,7 @@ impl Failover {
             abandoned.iter().for_each(|key| self.delivery.on_detached(*key));
             let this = self.clone();
             self.spawn(async move {
-                this.replicate_and_release(&abandoned).await;
+                this.replicate_and_release_senders(&abandoned).await;
                 this.save_checkpoints(&abandoned).await;
             });
         }
@@ -201,7 +201,7 @@ impl Failover {
     /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client has disconnected,
     /// the manager reports that next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
-        let lost = self.state.read(|state| state.record(key).and_then(Record::detached_or_lost).cloned());
+        let lost = self.state.read(|state| state.record(key).and_then(Record::resumption_if_detached_or_lost).cloned());
         // The session may have begun to hibernate since.
         let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };

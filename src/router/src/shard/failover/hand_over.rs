@@ -123,7 +123,7 @@ fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Op
 impl Failover {
     /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
-        let follows = self.state.directly_follows(hand_over.term);
+        let follows = self.state.directly_follows_term(hand_over.term);
         if follows {
             self.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
         }
@@ -136,7 +136,7 @@ impl Failover {
     }
 
     /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
-    pub(super) fn restore_handed_over(&self, key: SessionKey) {
+    pub(super) fn restore_handed_over_session(&self, key: SessionKey) {
         let session = self.handed_over.0.lock().remove(&key.number);
         let Some(session) = session.filter(|_| !self.delivery.is_up_to_date(key)) else { return };
         let Some(snapshot) = decode(session) else {
@@ -150,21 +150,21 @@ impl Failover {
     }
 
     /// Restores all inherited sessions once the managers' time to announce them has passed.
-    pub(super) fn sweep_handed_over(&self, now: Instant) {
+    pub(super) fn sweep_handed_over_sessions(&self, now: Instant) {
         if !self.expects_hand_over(now) {
-            self.restore_inherited();
+            self.restore_inherited_sessions();
         }
     }
 
     /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their checkpoints.
-    pub fn restore_inherited(&self) {
+    pub fn restore_inherited_sessions(&self) {
         let numbers: Vec<_> = self.handed_over.0.lock().keys().copied().collect();
         for number in numbers {
             match self.state.read(|state| state.by_number(number).map(|record| record.session.key)) {
-                Some(key) => self.restore_handed_over(key),
+                Some(key) => self.restore_handed_over_session(key),
                 None => drop(self.handed_over.0.lock().remove(&number)),
             }
         }
-        self.restore_hibernating();
+        self.restore_hibernating_sessions();
     }
 }

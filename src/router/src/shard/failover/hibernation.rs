@@ -83,7 +83,7 @@ impl Failover {
         if record.detached().is_none() && !self.try_detach(account, key).await {
             return false;
         }
-        self.replicate_and_release(&[key]).await;
+        self.replicate_and_release_senders(&[key]).await;
         // No sender waits on the message that made the outbox overflow, so its id is replicated separately.
         let to_add = self.delivery.unsent_stored_ids(key);
         let redeliveries = (!to_add.is_empty()).then(|| vec![Redelivery { key, to_add, to_remove: Vec::new() }]);
@@ -124,7 +124,7 @@ impl Failover {
         *self.hibernating.inherited.lock() = keys;
     }
 
-    pub(super) fn restore_hibernating(&self) {
+    pub(super) fn restore_hibernating_sessions(&self) {
         for key in std::mem::take(&mut *self.hibernating.inherited.lock()) {
             if !self.delivery.has_complete_state(key) {
                 self.restore_checkpoint(key);
@@ -143,8 +143,8 @@ impl Failover {
         }
         let this = self.clone();
         self.spawn(async move {
-            while let Some(mut keys) = this.take_unreplicated().filter(|_| !this.state.ended.is_cancelled()) {
-                this.replicate_and_release(&keys).await;
+            while let Some(mut keys) = this.take_unreplicated_sessions().filter(|_| !this.state.ended.is_cancelled()) {
+                this.replicate_and_release_senders(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
                 // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
                 keys.retain(|key| this.hibernating.unreplicated.lock().get_or_insert_default().insert(*key));
@@ -156,7 +156,7 @@ impl Failover {
     }
 
     /// Takes the sessions that await replication. `None` ends the replication task.
-    fn take_unreplicated(&self) -> Option<Vec<SessionKey>> {
+    fn take_unreplicated_sessions(&self) -> Option<Vec<SessionKey>> {
         let mut unreplicated = self.hibernating.unreplicated.lock();
         let keys = unreplicated.take().filter(|keys| !keys.is_empty())?;
         *unreplicated = Some(BTreeSet::new());

@@ -95,7 +95,7 @@ pub struct Failover {
     state: Arc<ReplicatedState>,
     delivery: Arc<Delivery>,
     leader: Weak<dyn Leader>,
-    detached: detached::Detached,
+    detached: detached::DetachedSessions,
     handed_over: hand_over::HandedOverSessions,
     hibernating: hibernation::HibernatingSessions,
     resumptions: resumption::Resumptions,
@@ -118,15 +118,15 @@ impl Failover {
 
     /// Runs the periodic work. A full scan checks every session, not only those known to need it.
     pub fn sweep(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
-        self.sweep_handed_over(now);
+        self.sweep_handed_over_sessions(now);
         for key in self.expired_sessions(now, is_full_scan) {
             self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
         }
-        self.replicate_abandoned(now, is_full_scan);
+        self.replicate_abandoned_sessions(now, is_full_scan);
         if is_full_scan {
             self.remove_completed_redeliveries();
         }
-        self.drop_confirmed();
+        self.drop_confirmed_messages();
         self.advance_window(now);
     }
 

@@ -28,7 +28,7 @@ fn is_only_copy(Unconfirmed { stanza, guard, .. }: &Unconfirmed, account: &BareJ
 impl Failover {
     /// Removes the messages that exist nowhere else from `orphaned`, and sends them to the next leader to bounce. Messages already sent to
     /// a live manager are not bounced.
-    pub fn extract_reordered(&self, orphaned: &mut OrphanedStanzas) {
+    pub fn extract_reordered_messages(&self, orphaned: &mut OrphanedStanzas) {
         let record = self.state.read(|state| state.record(orphaned.key).cloned());
         let Some(record) = record else { return };
         let account = record.session.jid.to_bare();

@@ -38,7 +38,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether the old manager is lost, while waiting for the old stream's frames.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The most ended sessions whose handled-stanza count a shard keeps (P7).
-const ENDED_COUNTS_MAX: usize = 1_024;
+const ENDED_SESSIONS_MAX: usize = 1_024;
 
 /// A client's request to resume.
 #[derive(Clone, Debug)]
@@ -84,7 +84,7 @@ enum RefusalReason {
 
 impl RefusalReason {
     /// The reason's label in metrics and logs, and the refusal to send to the client.
-    fn describe(self) -> (&'static str, Refusal) {
+    fn to_label_and_refusal(self) -> (&'static str, Refusal) {
         let failed = |condition| Refusal::Failed { condition, handled: None };
         match self {
             RefusalReason::Ended(handled) => {
@@ -107,7 +107,7 @@ impl ResumeRequest {
     }
 
     fn refuse(&self, failover: &Failover, account: &BareJid, reason: RefusalReason) {
-        let (reason, refusal) = reason.describe();
+        let (reason, refusal) = reason.to_label_and_refusal();
         tracing::info!(%account, shard = %failover.state.shard, session = self.number, reason, "resumption refused");
         failover.router.metrics.count_refused_resumption(reason);
         self.answer(Err(refusal));
@@ -125,7 +125,7 @@ struct EndedSessionCounts(VecDeque<(Digest, u32)>);
 
 impl EndedSessionCounts {
     fn insert(&mut self, digest: Digest, handled: u32) {
-        if self.0.len() >= ENDED_COUNTS_MAX {
+        if self.0.len() >= ENDED_SESSIONS_MAX {
             self.0.pop_front();
         }
         self.0.push_back((digest, handled));
@@ -237,12 +237,12 @@ impl Failover {
             let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
             let mut next = std::pin::pin!(notifier.notified());
             next.as_mut().enable();
-            self.restore_handed_over(key);
+            self.restore_handed_over_session(key);
             if self.delivery.settled_counts(key).is_some() {
                 return true;
             }
             // Releases senders now, or two sessions that are being resumed could wait for each other.
-            self.replicate_and_release(&[key]).await;
+            self.replicate_and_release_senders(&[key]).await;
             if !self.delivery.has_complete_state(key) {
                 // The previous leader has the stanzas that came after a hibernating session's checkpoint.
                 let is_early = self.expects_hand_over(clock::instant());
@@ -330,7 +330,7 @@ impl Failover {
         self.router.metrics.detached_duration.observe(age);
         self.clear_detached(&jid.to_bare(), key);
         self.unacked.insert(key);
-        self.router.metrics.count_resumed();
+        self.router.metrics.count_resumed_session();
         self.report_activity(key, Activity::Resumed);
         // The answer must precede the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {
@@ -381,11 +381,11 @@ mod tests {
             Digest(bytes)
         };
         let mut counts = EndedSessionCounts::default();
-        for number in 0..=ENDED_COUNTS_MAX {
+        for number in 0..=ENDED_SESSIONS_MAX {
             counts.insert(digest(number), number as u32);
         }
         assert_eq!(counts.get(digest(0)), None, "the oldest is forgotten");
-        assert_eq!(counts.get(digest(ENDED_COUNTS_MAX)), Some(ENDED_COUNTS_MAX as u32));
-        assert_eq!(counts.0.len(), ENDED_COUNTS_MAX);
+        assert_eq!(counts.get(digest(ENDED_SESSIONS_MAX)), Some(ENDED_SESSIONS_MAX as u32));
+        assert_eq!(counts.0.len(), ENDED_SESSIONS_MAX);
     }
 }

@@ -21,7 +21,7 @@ use crate::routing::with_duplicate_flag;
 use crate::shard::state::{Command, Record, Unacked};
 
 /// The most bytes of replicated messages per session (P7). Messages beyond that stay only on the leader.
-const BYTES_MAX: usize = 128 * 1024;
+const REPLICATED_BYTES_PER_SESSION_MAX: usize = 128 * 1024;
 /// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 32;
 /// How long one sweep waits for a manager's receipt.
@@ -33,12 +33,12 @@ fn may_be_only_copy(message: &Envelope) -> bool {
     message.stored_id() == 0 || message.flags.has(Flags::DELAY)
 }
 
-/// Encodes the leading messages that fit into `BYTES_MAX`.
+/// Encodes the leading messages that fit into `REPLICATED_BYTES_PER_SESSION_MAX`.
 fn encode_up_to_limit(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
     let has_capacity = |message: &&Arc<Envelope>| {
         bytes += message.weight();
-        bytes <= BYTES_MAX
+        bytes <= REPLICATED_BYTES_PER_SESSION_MAX
     };
     messages.iter().take_while(has_capacity).cloned().map(stanza_to_bytes).collect()
 }
@@ -83,13 +83,13 @@ impl Failover {
             }
             for (key, undelivered) in batch {
                 let safe: HashSet<_> = undelivered.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
-                self.delivery.release(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
+                self.delivery.release_guards(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
             }
         }
     }
 
     /// Redelivers the replicated messages when a leadership begins. Sessions skip duplicates.
-    pub fn redeliver_replicated(self: &Arc<Self>) {
+    pub fn redeliver_replicated_messages(self: &Arc<Self>) {
         let sessions: Vec<_> = self.state.read(|state| {
             let records = state.all_records().filter(|record| has_replicated_data(record));
             records.map(|record| (record.session.key, replicated_messages(record).to_vec())).collect()
@@ -108,7 +108,7 @@ impl Failover {
     }
 
     /// Drops the replicated messages that managers have received.
-    pub fn drop_confirmed(self: &Arc<Self>) {
+    pub fn drop_confirmed_messages(self: &Arc<Self>) {
         let mut sessions = Vec::new();
         self.unacked.0.lock().retain(|number| {
             let key_of = |record: &Record| has_replicated_data(record).then_some(record.session.key);

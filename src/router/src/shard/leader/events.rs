@@ -52,7 +52,7 @@ impl ShardLeader {
     }
 
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
-        self.queues.level()
+        self.queues.queue_level()
     }
 
     /// Sets the shard's share of the router's cache of offline accounts, and returns the bytes in use.

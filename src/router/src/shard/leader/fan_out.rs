@@ -60,7 +60,7 @@ impl ShardLeader {
             self.deliver_broadcast(stanza, recipients, guard)?;
         }
         if should_probe {
-            recipients.iter().for_each(|recipient| self.router.probe(recipient.clone(), sender.clone()));
+            recipients.iter().for_each(|recipient| self.router.send_presence_probe(recipient.clone(), sender.clone()));
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl ShardLeader {
         };
         let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
             (None, _) => {
-                state.by_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
+                state.record_by_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
             }
             (Some(account), _) if !state.is_connected(&account) => Targets::None,
             (Some(account), Some(accepts)) => Targets::Sessions(
@@ -143,7 +143,7 @@ impl ShardLeader {
     }
 
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
-        let key = |state: &ShardState, jid| state.by_jid(jid).map(|record| record.session.key);
+        let key = |state: &ShardState, jid| state.record_by_jid(jid).map(|record| record.session.key);
         self.state.read(|state| recipients.iter().map(|jid| key(state, jid)).collect())
     }
 

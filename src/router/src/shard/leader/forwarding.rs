@@ -130,7 +130,7 @@ impl ShardLeader {
                 .push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
         }
         // Presence may be out of date, so its senders are probed (RFC 6121 §4.3).
-        to_probe.into_iter().for_each(|sender| self.router.probe(session.jid.clone(), sender));
+        to_probe.into_iter().for_each(|sender| self.router.send_presence_probe(session.jid.clone(), sender));
     }
 
     /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards makes senders

@@ -184,7 +184,7 @@ impl ShardLeader {
         let may_be_deposed = self.may_be_deposed();
         let is_transfer = self.lifecycle.is_transferring.load(Ordering::Relaxed);
         if is_transfer {
-            self.failover.restore_inherited();
+            self.failover.restore_inherited_sessions();
         }
         self.state.ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
@@ -197,7 +197,7 @@ impl ShardLeader {
         });
         for mut orphaned in all_orphaned {
             if may_be_deposed {
-                self.failover.extract_reordered(&mut orphaned);
+                self.failover.extract_reordered_messages(&mut orphaned);
             }
             self.forward_unsent(orphaned.key, orphaned.stanzas);
         }

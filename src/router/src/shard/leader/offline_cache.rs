@@ -2,7 +2,7 @@
 //! most contacts are offline.
 //!
 //! The cache is bounded in bytes, and evicts the least recently used account. Modules' values of unknown size, such as an empty room, stay
-//! only for the last [`UNSIZED_MAX`] accounts that have any.
+//! only for the last [`ACCOUNTS_WITH_UNSIZED_VALUES_MAX`] accounts that have any.
 
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use vesta_engine::Account;
@@ -11,9 +11,9 @@ use vesta_xmpp::BareJid;
 use crate::metrics::cache::CACHE;
 
 /// How many accounts of a shard keep values of unknown size.
-const UNSIZED_MAX: usize = 64;
+const ACCOUNTS_WITH_UNSIZED_VALUES_MAX: usize = 64;
 /// The memory that the table needs for each account.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_OVERHEAD_BYTES: usize = 96;
 
 /// One shard's cache of offline accounts.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl OfflineCache {
 
     /// Adds an account as the most recently used one, unless it has nothing to cache.
     pub(super) fn insert(&mut self, mut account: Box<Account>) {
-        let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_BYTES) else { return };
+        let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_OVERHEAD_BYTES) else { return };
         // An account that cannot fit must not evict all others.
         if bytes > self.bytes_max {
             CACHE.evictions.inc();
@@ -53,7 +53,7 @@ impl OfflineCache {
 
     fn keep_unsized_values(&mut self, jid: BareJid) {
         self.with_unsized_values.insert(jid);
-        if self.with_unsized_values.len() > UNSIZED_MAX
+        if self.with_unsized_values.len() > ACCOUNTS_WITH_UNSIZED_VALUES_MAX
             && let Some(oldest) = self.with_unsized_values.pop_front()
             && let Some((account, _)) = self.accounts.get_mut(&oldest)
         {
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn only_recent_accounts_keep_values_of_unknown_size() {
         let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
-        for number in 0..=UNSIZED_MAX {
+        for number in 0..=ACCOUNTS_WITH_UNSIZED_VALUES_MAX {
             let mut account = account(&format!("u{number}"), 1);
             account.cache(String::new());
             account.keep_cached();

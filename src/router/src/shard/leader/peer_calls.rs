@@ -26,7 +26,7 @@ impl Leadership for ShardLeader {
         self.spawn(task);
     }
 
-    fn has_quorum_since(&self) -> Instant {
+    fn quorum_held_since(&self) -> Instant {
         *self.lifecycle.quorum_since.lock()
     }
 

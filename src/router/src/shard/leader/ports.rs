@@ -23,7 +23,7 @@ use super::events::RETRY_AFTER;
 use super::{ShardLeader, Work};
 use crate::clock;
 use crate::routing::{AckGuard, MessageId, RoutedStanza};
-use crate::shard::state::{Command, FLAG_SLOT, Outcome, Record, split_into_chunks};
+use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, Record, split_into_chunks};
 
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
@@ -41,18 +41,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
-const OPAQUE_IDS_LEVEL: u32 = 6;
+const OPAQUE_IDS_FEATURE_LEVEL: u32 = 6;
 /// The feature level at which every router can read session slots. Below it they stay unset.
 const SESSION_SLOTS_FEATURE_LEVEL: u32 = 6;
 /// The feature level at which every router knows [`Flags::TO_ACCOUNTS`]. An older router would skip the accounts that are offline.
-const SHARED_REQUESTS_LEVEL: u32 = 7;
+const SHARED_REQUESTS_FEATURE_LEVEL: u32 = 7;
 
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
     guard: AckGuard,
     /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
     frame: Option<IngressId>,
-    routed_parts: AtomicU32,
+    routed_stanza_count: AtomicU32,
     /// The id of the frame with which the event's stanza entered the cluster.
     ingress: Option<IngressId>,
     /// Whether the stanza was submitted to the message store, so that the engine deduplicates it.
@@ -60,7 +60,7 @@ pub struct ShardPorts<'a> {
     /// Whether the leadership ended during the event. The next leader must then process the event.
     has_lost_leadership: AtomicBool,
     /// Whether the store has seen a newer leader. The event then sends nothing more.
-    has_successor: AtomicBool,
+    has_newer_leader: AtomicBool,
 }
 
 impl<'a> ShardPorts<'a> {
@@ -85,8 +85,8 @@ impl<'a> ShardPorts<'a> {
         frame: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
-        let (routed_parts, is_stored, has_lost_leadership, has_successor) = Default::default();
-        Self { leader, guard, frame, ingress, routed_parts, is_stored, has_lost_leadership, has_successor }
+        let (routed_stanza_count, is_stored, has_lost_leadership, has_newer_leader) = Default::default();
+        Self { leader, guard, frame, ingress, routed_stanza_count, is_stored, has_lost_leadership, has_newer_leader }
     }
 
     pub fn is_stored(&self) -> bool {
@@ -102,7 +102,7 @@ impl<'a> ShardPorts<'a> {
 
     /// How many stanzas the event has routed.
     pub fn routed_count(&self) -> usize {
-        self.routed_parts.load(Ordering::Relaxed) as usize
+        self.routed_stanza_count.load(Ordering::Relaxed) as usize
     }
 
     /// Ends the event. Returns `false` if the leadership had ended, so that the next leader must process the event.
@@ -132,7 +132,7 @@ impl<'a> ShardPorts<'a> {
 
     /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
     fn next_ingress_id(&self) -> Option<IngressId> {
-        let part = self.routed_parts.fetch_add(1, Ordering::Relaxed);
+        let part = self.routed_stanza_count.fetch_add(1, Ordering::Relaxed);
         self.frame.map(|ingress| IngressId { part, ..ingress })
     }
 }
@@ -179,7 +179,7 @@ impl SessionPorts for ShardPorts<'_> {
         key: SessionKey,
         change: SessionChange,
     ) -> Result<Option<Arc<Session>>, OutcomeUnknown> {
-        if matches!(change, SessionChange::Slot(slot, _) if slot != FLAG_SLOT)
+        if matches!(change, SessionChange::Slot(slot, _) if slot != LEGACY_FLAG_SLOT)
             && self.leader.router.feature_level() < SESSION_SLOTS_FEATURE_LEVEL
         {
             return Ok(self.leader.state.session(key));
@@ -197,7 +197,7 @@ impl SessionPorts for ShardPorts<'_> {
     }
 
     fn deliver(&self, _account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>) {
-        if self.has_successor.load(Ordering::Relaxed) || !self.leader.deliver(targets, &stanza, &self.guard) {
+        if self.has_newer_leader.load(Ordering::Relaxed) || !self.leader.deliver(targets, &stanza, &self.guard) {
             self.has_lost_leadership.store(true, Ordering::Relaxed);
         }
     }
@@ -243,7 +243,7 @@ impl RoutingPorts for ShardPorts<'_> {
     fn route(&self, class: DeliveryClass, stanza: Arc<Envelope>) {
         let router = &self.leader.router;
         match class {
-            _ if self.has_successor.load(Ordering::Relaxed) => {}
+            _ if self.has_newer_leader.load(Ordering::Relaxed) => {}
             DeliveryClass::BestEffort => router.route_best_effort(stanza),
             // The sender retransmits until the guard is done. The recipient's shard derives the delivery class from the stanza.
             DeliveryClass::Durable | DeliveryClass::StateUpdate | DeliveryClass::OrderedBroadcast => {
@@ -258,20 +258,20 @@ impl RoutingPorts for ShardPorts<'_> {
     }
 
     fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]) {
-        if class == DeliveryClass::OrderedBroadcast && !self.has_successor.load(Ordering::Relaxed) {
+        if class == DeliveryClass::OrderedBroadcast && !self.has_newer_leader.load(Ordering::Relaxed) {
             return self.leader.router.broadcast(stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
         }
         to.iter().for_each(|to| self.route(class, Arc::new(Envelope::clone(stanza).with_to(to.clone()))));
     }
 
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]) {
-        if !self.has_successor.load(Ordering::Relaxed) {
+        if !self.has_newer_leader.load(Ordering::Relaxed) {
             self.leader.router.broadcast(&stanza, to, self.leader.state.term(), self.guard.clone_for_routing());
         }
     }
 
     fn fan_out_request(&self, mut stanza: Envelope, mut to: Vec<Jid>) {
-        let may_share = to.len() > 1 && self.leader.router.feature_level() >= SHARED_REQUESTS_LEVEL;
+        let may_share = to.len() > 1 && self.leader.router.feature_level() >= SHARED_REQUESTS_FEATURE_LEVEL;
         let is_account = |to: &Jid| !to.is_full() && self.domain_kind(to.domain()) == Some(DomainKind::Host);
         for single in to.extract_if(.., |to| !(may_share && is_account(to))) {
             self.route(DeliveryClass::StateUpdate, Arc::new(stanza.clone().with_to(single)));
@@ -392,7 +392,7 @@ impl StorePorts for ShardPorts<'_> {
     }
 
     fn yield_to_next(&self) {
-        self.has_successor.store(true, Ordering::Relaxed);
+        self.has_newer_leader.store(true, Ordering::Relaxed);
         self.has_lost_leadership.store(true, Ordering::Relaxed);
     }
 
@@ -401,6 +401,6 @@ impl StorePorts for ShardPorts<'_> {
     }
 
     fn issues_opaque_ids(&self) -> bool {
-        self.leader.router.feature_level() >= OPAQUE_IDS_LEVEL
+        self.leader.router.feature_level() >= OPAQUE_IDS_FEATURE_LEVEL
     }
 }

@@ -31,12 +31,12 @@ pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Wor
         Work::Inbound(routed) => process_inbound(leader, account, routed).await,
         Work::WriteCompleted(write) => writes::process_completed_write(leader, account, *write).await,
         // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for every message.
-        other => Box::pin(process_other(leader, account, other)).await,
+        other => Box::pin(process_control_event(leader, account, other)).await,
     }
 }
 
 /// Handles all events except stanzas and completed writes.
-async fn process_other(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
+async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
     let engine = leader.router.engine();
     match work {
         Work::Outbound { .. } | Work::Inbound(_) | Work::WriteCompleted(_) => {}
@@ -293,7 +293,7 @@ async fn bind(
             if let Some(replaced) = replaced {
                 leader.handle_departure(replaced, None);
             }
-            leader.router.metrics.count_bound();
+            leader.router.metrics.count_bound_session();
             for flag in details.flags {
                 let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
                 if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {

@@ -29,7 +29,7 @@ use crate::metrics::cache::CACHE;
 pub const QUEUED_MAX: usize = 4_096;
 
 /// How deep inline runs may nest, when one account's event causes another's.
-const NESTING_MAX: u32 = 4;
+const INLINE_RUN_DEPTH_MAX: u32 = 4;
 
 thread_local! {
     static NESTING_DEPTH: std::cell::Cell<u32> = const { std::cell::Cell::new(0) };
@@ -149,7 +149,7 @@ impl Queues {
         let next = match phase {
             Phase::Active => slot.queued.pop_front().map(NextStep::Process),
             Phase::Suspended | Phase::SuspendedTooLong | Phase::Ended => {
-                slot.take_forwarded(phase).map(NextStep::Forward)
+                slot.take_work_to_forward(phase).map(NextStep::Forward)
             }
         };
         if next.is_some() {
@@ -214,7 +214,7 @@ impl Queues {
         drop(cached);
     }
 
-    pub fn level(&self) -> QueueLevel {
+    pub fn queue_level(&self) -> QueueLevel {
         self.inner.lock().slots.values().map(|slot| QueueLevel::of(slot.queued.len(), QUEUED_MAX)).collect()
     }
 
@@ -269,7 +269,7 @@ impl AccountQueue {
         self.account.as_ref().is_some_and(|account| account.is_in_use())
     }
 
-    fn take_forwarded(&mut self, phase: Phase) -> Option<Work> {
+    fn take_work_to_forward(&mut self, phase: Phase) -> Option<Work> {
         let at = self.queued.iter().position(|work| phase.should_forward(work))?;
         self.queued.remove(at)
     }
@@ -297,8 +297,8 @@ struct NestingGuard(u32);
 impl NestingGuard {
     fn enter() -> Option<Self> {
         let depth = NESTING_DEPTH.get();
-        NESTING_DEPTH.set((depth + 1).min(NESTING_MAX));
-        (depth < NESTING_MAX).then_some(Self(depth))
+        NESTING_DEPTH.set((depth + 1).min(INLINE_RUN_DEPTH_MAX));
+        (depth < INLINE_RUN_DEPTH_MAX).then_some(Self(depth))
     }
 }
 
@@ -521,7 +521,7 @@ mod tests {
             let inner = Box::pin(async { deepest = nest(depth + 1) });
             if run_inline(inner).is_some() { depth } else { deepest }
         }
-        assert_eq!(nest(0), NESTING_MAX);
-        assert_eq!(nest(0), NESTING_MAX, "the depth is reset afterwards");
+        assert_eq!(nest(0), INLINE_RUN_DEPTH_MAX);
+        assert_eq!(nest(0), INLINE_RUN_DEPTH_MAX, "the depth is reset afterwards");
     }
 }

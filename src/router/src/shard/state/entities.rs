@@ -7,7 +7,7 @@ use vesta_engine::service::RecordChange;
 use vesta_xmpp::BareJid;
 
 /// The size of one proposal, which must fit into a message between routers.
-const CHUNK_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES_MAX: usize = 256 * 1024;
 
 /// Splits record changes into chunks that each fit into one proposal.
 pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
@@ -15,7 +15,7 @@ pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     for change in changes {
         bytes += change.name.len() + change.value.as_ref().map_or(0, Bytes::len);
         chunk.push(change);
-        if bytes >= CHUNK_BYTES {
+        if bytes >= CHUNK_BYTES_MAX {
             chunks.push(std::mem::take(&mut chunk));
             bytes = 0;
         }
@@ -97,7 +97,7 @@ mod tests {
             name: number.to_string(),
             value: Some(vec![b'x'; bytes].into()),
         };
-        let few = vec![change(1, 0), change(2, CHUNK_BYTES)];
+        let few = vec![change(1, 0), change(2, CHUNK_BYTES_MAX)];
         assert_eq!(split_into_chunks(few.clone()), [few]);
         let many: Vec<_> = (0..2_000).map(|number| change(number, 1_000)).collect();
         let chunks = split_into_chunks(many.clone());

@@ -33,7 +33,7 @@ pub use window::WindowStart;
 
 /// The only session slot that protocol version 5 knows. It has no value, and is still encoded as a flag so that routers of that version can
 /// read it.
-pub const FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
+pub const LEGACY_FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
 /// The most sessions per account. A further one is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
 
@@ -76,7 +76,7 @@ impl Record {
     }
 
     /// The resumption state, if the session is detached or its manager is presumed lost.
-    pub fn detached_or_lost(&self) -> Option<&Resumption> {
+    pub fn resumption_if_detached_or_lost(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some() || !it.checkpoint.is_empty())
     }
 }
@@ -364,7 +364,7 @@ impl ShardState {
         self.accounts.get(account).into_iter().flatten().filter_map(|number| self.sessions.get(number))
     }
 
-    pub fn by_jid(&self, jid: &Jid) -> Option<&Record> {
+    pub fn record_by_jid(&self, jid: &Jid) -> Option<&Record> {
         let numbers = self.accounts.get(jid.bare_str())?;
         numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
     }

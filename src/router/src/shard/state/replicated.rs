@@ -61,7 +61,7 @@ impl ReplicatedState {
     }
 
     /// Whether no other leader has acted between the leadership of `term` and this one.
-    pub fn directly_follows(&self, term: Term) -> bool {
+    pub fn directly_follows_term(&self, term: Term) -> bool {
         self.group.previous_term().is_some_and(|previous| term_of(self.fence.generation, previous) == term)
     }
 
@@ -117,7 +117,7 @@ impl ReplicatedState {
 
     /// Whether a session is detached or its manager is presumed lost.
     pub fn is_presumed_lost(&self, key: SessionKey) -> bool {
-        self.read(|state| state.record(key).is_some_and(|record| record.detached_or_lost().is_some()))
+        self.read(|state| state.record(key).is_some_and(|record| record.resumption_if_detached_or_lost().is_some()))
     }
 
     pub fn account_of(&self, key: SessionKey) -> Option<BareJid> {

@@ -13,7 +13,7 @@ use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
 use super::super::{Departed, Record, Resumption, WindowStart};
-use super::{CodecError, FLAG_SLOT, missing};
+use super::{CodecError, LEGACY_FLAG_SLOT, missing};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct KeyMessage {
@@ -396,7 +396,7 @@ impl From<&Departed> for DepartedMessage {
 impl RecordMessage {
     pub(super) fn decode(self) -> Result<Record, CodecError> {
         let mut slots = Slots::default();
-        slots.set(FLAG_SLOT, self.flag.then(Bytes::new));
+        slots.set(LEGACY_FLAG_SLOT, self.flag.then(Bytes::new));
         self.slots.into_iter().for_each(|it| slots.set(Slot(it.slot as u16), it.value));
         let session = Session {
             key: key(self.key)?,
@@ -470,14 +470,14 @@ impl From<&Available> for AvailableMessage {
 impl From<&Record> for RecordMessage {
     fn from(record: &Record) -> Self {
         let session = &record.session;
-        let slots = session.slots.iter().filter(|(slot, _)| *slot != FLAG_SLOT);
+        let slots = session.slots.iter().filter(|(slot, _)| *slot != LEGACY_FLAG_SLOT);
         Self {
             key: Some(session.key.into()),
             jid: session.jid.to_string(),
             bound_at_ms: session.bound_at.0,
             available: session.available.as_ref().map(AvailableMessage::from),
             interested: session.interested,
-            flag: session.slots.get(FLAG_SLOT).is_some(),
+            flag: session.slots.get(LEGACY_FLAG_SLOT).is_some(),
             slots: slots
                 .map(|(slot, value)| SlotMessage { key: None, slot: slot.0.into(), value: Some(value.clone()) })
                 .collect(),

@@ -18,7 +18,7 @@ use messages::{
     key, numbers_to_ids,
 };
 
-use super::{Checkpoint, Command, Entities, FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
+use super::{Checkpoint, Command, Entities, LEGACY_FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
 
 /// The error for bytes that cannot be decoded, because of a bug or because this node is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -182,7 +182,7 @@ impl Command {
             CommandKind::ReadsArchive(ReadsArchiveMessage { number, epoch, newest }) => {
                 change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest)))
             }
-            CommandKind::Flag(it) => change(key(it.key)?, SessionChange::Slot(FLAG_SLOT, it.flag.then(Bytes::new))),
+            CommandKind::Flag(it) => change(key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.flag.then(Bytes::new))),
             CommandKind::Slot(it) => change(key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value)),
             CommandKind::Available(message) => {
                 let available = message.available.ok_or_else(|| missing("the presence"))?;
@@ -212,7 +212,7 @@ fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
             epoch: session.epoch,
             newest: newest.0,
         }),
-        SessionChange::Slot(FLAG_SLOT, value) => CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() }),
+        SessionChange::Slot(LEGACY_FLAG_SLOT, value) => CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() }),
         SessionChange::Slot(slot, value) => {
             CommandKind::Slot(SlotMessage { key: key(), slot: slot.0.into(), value: value.clone() })
         }
@@ -354,7 +354,7 @@ mod tests {
             change(SessionChange::Presence(None)),
             change(SessionChange::Presence(Some(available()))),
             change(SessionChange::Interested),
-            change(SessionChange::Slot(FLAG_SLOT, Some(Bytes::new()))),
+            change(SessionChange::Slot(LEGACY_FLAG_SLOT, Some(Bytes::new()))),
             change(SessionChange::Slot(Slot(191), Some("value".into()))),
             change(SessionChange::ReadsArchive(StoredId(7))),
             change(SessionChange::AddDirected(romeo.clone())),
@@ -401,7 +401,7 @@ mod tests {
             panic!("the second command is MakeResumable")
         };
         state.apply(Command::MakeResumable { key, resumption });
-        state.apply(Command::Change { key, change: SessionChange::Slot(FLAG_SLOT, Some(Bytes::new())) });
+        state.apply(Command::Change { key, change: SessionChange::Slot(LEGACY_FLAG_SLOT, Some(Bytes::new())) });
         state.apply(Command::Change { key, change: SessionChange::Slot(Slot(191), Some("value".into())) });
         state.apply(Command::Change { key, change: SessionChange::ReadsArchive(StoredId(8)) });
         let read = ShardState::decode(&state.encode()).expect("readable");
