@@ -39,6 +39,8 @@ impl Scenario for Populate {
             (worker.share.range(self.size.users), worker.progress.clone(), population.target.domain());
         // All requests are stored before the first is approved.
         for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
+            // Only the second round's refusals count, because ejabberd sometimes refuses the publication that creates a node.
+            population.begin();
             let send_to_contacts = async |number| {
                 let mut phone = Phone::connect(&population, number).await?;
                 let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
