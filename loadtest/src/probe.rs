@@ -67,7 +67,8 @@ impl ProbeWriter {
 
     fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
         let marker = [open.as_bytes(), &BODY_MARKER].concat();
-        let unpadded_len = before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + ENCODED_PROBE_BYTES + end.len();
+        let unpadded_len =
+            before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + ENCODED_PROBE_BYTES + end.len();
         let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
         Self { before_id: before_id.into_bytes(), marker, suffix }
     }

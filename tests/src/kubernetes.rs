@@ -79,7 +79,8 @@ impl Release {
     /// Installs the chart with values in the syntax of `--set`, and waits until it is ready.
     pub async fn install(&self, values: &str) {
         let image = "image.repository=localhost/vesta,image.tag=first";
-        self.helm(&format!("install vesta {CHART_PATH} --wait --timeout 5m --set domain={DOMAIN},{image},{values}")).await;
+        self.helm(&format!("install vesta {CHART_PATH} --wait --timeout 5m --set domain={DOMAIN},{image},{values}"))
+            .await;
     }
 
     /// Changes values, and waits until the workloads are rolled out.

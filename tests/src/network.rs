@@ -131,7 +131,9 @@ impl Network {
             Loss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
             Loss::LargerThan(bytes) => format!("meta length > {bytes}"),
         };
-        self.hosts.iter().for_each(|host| host.run_nft(&format!("add rule inet faults weather {condition} counter drop")));
+        self.hosts
+            .iter()
+            .for_each(|host| host.run_nft(&format!("add rule inet faults weather {condition} counter drop")));
     }
 
     /// Limits every link to 1 Mbit/s. Excess packets are queued for up to 0.4 seconds.

@@ -128,7 +128,10 @@ async fn handle_http_export(State(store): State<TelemetryStore>, uri: Uri, heade
             request.resource_spans[0].resource.clone()
         }
     };
-    store.lock().requests.insert(uri.path().into(), (headers, attributes_to_map(&resource.unwrap_or_default().attributes)));
+    store
+        .lock()
+        .requests
+        .insert(uri.path().into(), (headers, attributes_to_map(&resource.unwrap_or_default().attributes)));
 }
 
 fn attributes_to_map(pairs: &[KeyValue]) -> BTreeMap<String, String> {

@@ -264,7 +264,8 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
 /// # Panics
 /// The program cannot be started or exits with an error.
 pub async fn run_program(program: impl AsRef<Path>, arguments: &[&str]) -> String {
-    let output = build_command(program.as_ref(), arguments, &ProcessOptions::default()).stdin(Stdio::null()).output().await;
+    let output =
+        build_command(program.as_ref(), arguments, &ProcessOptions::default()).stdin(Stdio::null()).output().await;
     let output = output.unwrap_or_else(|error| panic!("cannot start {}: {error}", program.as_ref().display()));
     assert!(
         output.status.success(),

@@ -169,7 +169,10 @@ impl Archive {
             let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
             send_initial_presence(&mut receiver, &jid).await?;
             let writer = ProbeWriter::messages(jid.as_str(), self.size);
-            pairs.push(Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), &shared).run());
+            pairs.push(
+                Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), &shared)
+                    .run(),
+            );
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {

@@ -207,7 +207,8 @@ impl Chat {
         }
         let (target, accounts) = self.common.load()?;
         let connect = |pair_accounts| self.connect(&target, pair_accounts, remote);
-        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENT_CONNECTS, &worker.progress, connect).await
+        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENT_CONNECTS, &worker.progress, connect)
+            .await
     }
 
     async fn connect(

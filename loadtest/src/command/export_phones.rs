@@ -39,8 +39,9 @@ impl ExportPhones {
     pub fn run(self) -> Result<(), Error> {
         self.size.check()?;
         // All accounts share one salt, so that the keys are derived only once.
-        let keys = [(Hash::Sha1, "SCRAM-SHA-1"), (Hash::Sha256, "SCRAM-SHA-256"), (Hash::Sha512, "SCRAM-SHA-512")]
-            .map(|(hash, mechanism)| (mechanism, Salted::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS)));
+        let keys = [(Hash::Sha1, "SCRAM-SHA-1"), (Hash::Sha256, "SCRAM-SHA-256"), (Hash::Sha512, "SCRAM-SHA-512")].map(
+            |(hash, mechanism)| (mechanism, Salted::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS)),
+        );
         let account = |number| Account {
             name: format!("phone{number}"),
             password: PASSWORD.into(),

@@ -77,7 +77,9 @@ impl Scenario for Morning {
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
         if run.tally.count("refused") >= run.tally.events() {
-            return Err(Error::Usage("the server refused at least one request per login; run `populate` with the same sizes first".into()));
+            return Err(Error::Usage(
+                "the server refused at least one request per login; run `populate` with the same sizes first".into(),
+            ));
         }
         let growth = run.memory_bytes(Barrier::Settled).saturating_sub(run.memory_bytes(Barrier::Start));
         let report = Report::new(Self::NAME)

@@ -176,7 +176,11 @@ impl Offline {
     }
 
     /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
-    async fn receive_offline_messages(&self, context: &TaskContext<'_>, recipient: Recipient<'_>) -> Result<Tally, Error> {
+    async fn receive_offline_messages(
+        &self,
+        context: &TaskContext<'_>,
+        recipient: Recipient<'_>,
+    ) -> Result<Tally, Error> {
         let TaskContext { target, recorder, progress } = context;
         let Recipient { account, bounced } = recipient;
         let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;

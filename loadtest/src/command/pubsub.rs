@@ -83,7 +83,8 @@ impl Scenario for Pubsub {
                 let (mut stream, jid) = log_in(&target, account, self.common.mechanism, "pubsub").await?;
                 stream.send(&Envelope::new(StanzaType::Presence(PresenceType::Available))).await?;
                 if index == 0 {
-                    send_pubsub_request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node)).await?;
+                    send_pubsub_request(&mut stream, &service, Element::new(ns::PUBSUB, "create").with("node", &node))
+                        .await?;
                 }
                 send_pubsub_request(
                     &mut stream,

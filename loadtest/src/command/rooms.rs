@@ -91,7 +91,8 @@ impl Scenario for Rooms {
             self.populate_room(&target, room, accounts, &recorder, &progress)
         };
         let hidden_progress = Progress::default();
-        let occupants = for_each(rooms, SETUP_CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
+        let occupants =
+            for_each(rooms, SETUP_CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
         worker.wait_at(Barrier::Connected).await?;
         let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
         worker.wait_at(Barrier::Begin).await?;

@@ -26,14 +26,16 @@ pub fn environment_table(groups: &[Group]) -> Table {
 pub fn overview_table(groups: &[Group]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &Group| {
-        let spread =
-            |label: &&str| group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::SERVER_CPU_FIGURE);
+        let spread = |label: &&str| {
+            group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::SERVER_CPU_FIGURE)
+        };
         let note = (!group.parameters.is_empty()).then(|| group.parameters.clone());
         let header = Cell { text: group.scenario.to_owned(), note };
         (header, labels.iter().map(|label| median_cell(spread(label))).collect())
     };
-    let measured =
-        groups.iter().filter(|group| group.series.iter().any(|it| it.median_and_range(figure::SERVER_CPU_FIGURE).is_some()));
+    let measured = groups
+        .iter()
+        .filter(|group| group.series.iter().any(|it| it.median_and_range(figure::SERVER_CPU_FIGURE).is_some()));
     let rows: Vec<_> = measured.map(row).collect();
     (!rows.is_empty()).then(|| Table {
         caption: "CPU seconds of the server per 100,000 events: median (least–greatest)".into(),
@@ -139,7 +141,10 @@ mod tests {
             (Cell::new("vesta"), vec![Cell::new("2"), cpu.clone(), Cell::new("–"), Cell::new("–")])
         );
         assert_eq!(table.rows[1].1, ["1", "–", "866,000", "3"].map(Cell::new));
-        assert_eq!(overview_table(&groups).map(|it| it.rows), Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])]));
+        assert_eq!(
+            overview_table(&groups).map(|it| it.rows),
+            Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])])
+        );
         assert_eq!(environment_table(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
         assert_eq!(all_figures(&groups[0]).rows.len(), 5);
     }

@@ -148,8 +148,10 @@ impl Connection {
     async fn request_resumption(&mut self) -> Result<Element, Error> {
         let Population { target, accounts, mechanism, .. } = &*self.population;
         self.stream = login::connect_and_authenticate(target, &accounts[self.number], *mechanism).await?;
-        let request =
-            format!("<resume xmlns='{STREAM_MANAGEMENT}' h='{}' previd='{}'/>", self.received_count, self.resumption_id);
+        let request = format!(
+            "<resume xmlns='{STREAM_MANAGEMENT}' h='{}' previd='{}'/>",
+            self.received_count, self.resumption_id
+        );
         negotiate(&mut self.stream, &request).await
     }
 }

@@ -76,7 +76,12 @@ pub fn post_login_requests(domain: &str) -> Vec<String> {
         query_iq("", ns::ROSTER),
         iq("set", "", "carbons", &format!("<enable xmlns='{}'/>", ns::CARBONS)),
         iq("get", "", "blocked", "<blocklist xmlns='urn:xmpp:blocking'/>"),
-        iq("get", "", "bookmarks", &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS_NODE}'/></pubsub>", ns::PUBSUB)),
+        iq(
+            "get",
+            "",
+            "bookmarks",
+            &format!("<pubsub xmlns='{}'><items node='{BOOKMARKS_NODE}'/></pubsub>", ns::PUBSUB),
+        ),
         last_archive_page_query(""),
     ]
 }
@@ -86,7 +91,11 @@ pub fn initial_presence() -> String {
 }
 
 pub fn join(room: &str, nick: &str) -> String {
-    format!("<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>", ns::MUC, caps_xml())
+    format!(
+        "<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>",
+        ns::MUC,
+        caps_xml()
+    )
 }
 
 /// Makes a room persistent and hidden.
@@ -108,7 +117,10 @@ pub fn configure_room_iq(room: &str) -> String {
 /// Each personal node with its `<item/>`, including a bookmark for `room`.
 pub fn pep_items(room: &str) -> Vec<(&'static str, String)> {
     let mut items = Vec::from(PEP_NODES.map(|(node, payload)| (node, format!("<item id='current'>{payload}</item>"))));
-    items.push((BOOKMARKS_NODE, format!("<item id='{room}'><conference xmlns='{BOOKMARKS_NODE}' autojoin='true'/></item>")));
+    items.push((
+        BOOKMARKS_NODE,
+        format!("<item id='{room}'><conference xmlns='{BOOKMARKS_NODE}' autojoin='true'/></item>"),
+    ));
     items
 }
 

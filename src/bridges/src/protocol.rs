@@ -62,7 +62,8 @@ async fn reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<Xmpp>, mut events: E
         if started.elapsed() > BACKOFF_RESET_AFTER {
             attempt = 0;
         }
-        tokio::time::sleep(RECONNECT_BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest)).await;
+        tokio::time::sleep(RECONNECT_BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest))
+            .await;
         attempt += 1;
     }
 }

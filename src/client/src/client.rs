@@ -13,7 +13,9 @@ use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::{Element, Envelope, FullJid, IqType, Jid, StanzaType};
 
 use crate::config::{Config, Timeouts};
-use crate::connection::{QUEUED_COMMANDS_MAX, Command, Connection, QUEUED_EVENTS_MAX, Request, UNANSWERED_REQUESTS_MAX};
+use crate::connection::{
+    Command, Connection, QUEUED_COMMANDS_MAX, QUEUED_EVENTS_MAX, Request, UNANSWERED_REQUESTS_MAX,
+};
 use crate::event::Events;
 use crate::extension::Registry;
 use crate::management::StreamManagement;

@@ -39,7 +39,8 @@ impl State {
         if let Some((_, hash)) =
             self.own_info.as_ref().filter(|_| presence.to_element().is_ok_and(|it| it.child(ns::CAPS, "c").is_none()))
         {
-            presence.append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash));
+            presence
+                .append(&Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", CAPS_NODE).with("ver", hash));
         }
     }
 
@@ -111,7 +112,10 @@ impl Client {
     pub async fn info(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Info, Error> {
         Ok(Info::parse(
             &self
-                .get_required_payload(Some(entity.into()), &Element::new(ns::DISCO_INFO, "query").with_optional("node", node))
+                .get_required_payload(
+                    Some(entity.into()),
+                    &Element::new(ns::DISCO_INFO, "query").with_optional("node", node),
+                )
                 .await?,
         )?)
     }
@@ -123,7 +127,10 @@ impl Client {
     pub async fn items(&self, entity: impl Into<Jid>, node: Option<&str>) -> Result<Vec<Item>, Error> {
         Ok(Items::parse(
             &self
-                .get_required_payload(Some(entity.into()), &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node))
+                .get_required_payload(
+                    Some(entity.into()),
+                    &Element::new(ns::DISCO_ITEMS, "query").with_optional("node", node),
+                )
                 .await?,
         )?
         .items)

@@ -135,7 +135,11 @@ mod tests {
     use super::*;
 
     fn record(priority: u16, weight: u16, host: &str) -> SrvRecord {
-        SrvRecord { priority, weight, endpoint: Endpoint { host: host.into(), port: 5222, security: Security::StartTls } }
+        SrvRecord {
+            priority,
+            weight,
+            endpoint: Endpoint { host: host.into(), port: 5222, security: Security::StartTls },
+        }
     }
 
     fn ordered_hosts(records: Vec<SrvRecord>, random: u64) -> Vec<String> {

@@ -98,8 +98,10 @@ impl Session {
     }
 
     fn terminate_iq(&self, reason: &str) -> Envelope {
-        let jingle = self
-            .action_element("session-terminate", [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))]);
+        let jingle = self.action_element(
+            "session-terminate",
+            [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))],
+        );
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
     }
 

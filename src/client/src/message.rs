@@ -177,7 +177,10 @@ impl Message {
             corrects: id_of(ns::CORRECTION, "replace"),
             replies_to: id_of(REPLY_NAMESPACE, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
-            attachment: element.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text),
+            attachment: element
+                .child(OOB_NAMESPACE, "x")
+                .and_then(|it| it.child(OOB_NAMESPACE, "url"))
+                .map(Element::text),
             delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
             is_automatic: element.child(AUTOMATIC_NAMESPACE, "automatic").is_some(),
             stanza: stanza.clone(),

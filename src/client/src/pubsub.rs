@@ -154,8 +154,10 @@ impl Node {
 
     /// Changes options of the node's configuration.
     pub async fn configure(&self, options: &[(&str, &str)]) -> Result<(), Error> {
-        self.send_set(self.build_operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options)))
-            .await
+        self.send_set(
+            self.build_operation(ns::PUBSUB_OWNER, "configure").with_child(options_form("node_config", options)),
+        )
+        .await
     }
 
     /// Publishes an item, and returns its id. It replaces an item with the same id.
@@ -225,7 +227,8 @@ impl Node {
 
     /// Ends the account's subscription.
     pub async fn unsubscribe(&self) -> Result<(), Error> {
-        self.send_set(self.build_operation(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str())).await
+        self.send_set(self.build_operation(ns::PUBSUB, "unsubscribe").with("jid", self.client.own_jid()?.bare_str()))
+            .await
     }
 
     /// Makes an account an `owner`, `publisher`, `member` or `outcast`, or `none` of them.

@@ -137,7 +137,9 @@ impl Acme {
     /// Orders a certificate unless another manager holds the lease. Returns whether a new certificate was stored.
     async fn renew(&self, name: &str) -> bool {
         // If the routers are unreachable, `load_certificate` has reported that.
-        if SharedState::new(&self.shared).try_lease(&self.config.shared_state_key("lease", name), LEASE_DURATION).await != Ok(true) {
+        if SharedState::new(&self.shared).try_lease(&self.config.shared_state_key("lease", name), LEASE_DURATION).await
+            != Ok(true)
+        {
             return false;
         }
         tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
@@ -163,7 +165,9 @@ impl Acme {
         authorized?;
         let key = order.finalize().await?;
         let chain = order.poll_certificate(&RetryPolicy::new().timeout(ORDER_TIMEOUT)).await?;
-        Ok(state.put(&self.config.shared_state_key("certificate", name), &format!("{chain}{CHAIN_KEY_SEPARATOR}{key}")).await?)
+        Ok(state
+            .put(&self.config.shared_state_key("certificate", name), &format!("{chain}{CHAIN_KEY_SEPARATOR}{key}"))
+            .await?)
     }
 
     /// Completes the order's HTTP-01 challenges. `published` collects the shared-state keys of the responses, for the caller to remove.

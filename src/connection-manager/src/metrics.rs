@@ -47,7 +47,8 @@ impl Default for StanzaMetrics {
         let [read, written] = ["in", "out"].map(|direction| {
             STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&[("direction", direction), ("kind", kind)]))
         });
-        let [direct_delivery, room_delivery] = ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
+        let [direct_delivery, room_delivery] =
+            ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
         Self { stanzas, read, written, delivery, direct_delivery, room_delivery }
     }
 }

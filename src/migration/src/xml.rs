@@ -44,7 +44,8 @@ pub(crate) fn parse_payload(text: &str) -> Result<Element, SkipReason> {
 
 /// Parses a stanza whose namespace may be missing or `jabber:server`.
 pub(crate) fn parse_stanza(text: &str) -> Result<Envelope, SkipReason> {
-    parse_envelope(text.as_bytes()).or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
+    parse_envelope(text.as_bytes())
+        .or_else(|reason| to_client_stanza(&Element::parse(text.as_bytes()).map_err(|_| reason)?))
 }
 
 /// Converts a stanza from any namespace to `jabber:client`, and validates it.

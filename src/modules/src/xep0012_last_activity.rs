@@ -226,7 +226,10 @@ mod tests {
         world.forget_received();
         world.advance(903_999);
         romeo.sends(&query_iq("juliet@example.com"));
-        romeo.receives(&result_iq("juliet@example.com", "<query xmlns='jabber:iq:last' seconds='903'>Good night</query>"));
+        romeo.receives(&result_iq(
+            "juliet@example.com",
+            "<query xmlns='jabber:iq:last' seconds='903'>Good night</query>",
+        ));
     }
 
     /// §3: a lost connection counts as a logout without status text.

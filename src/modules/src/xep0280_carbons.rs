@@ -182,8 +182,9 @@ fn send_copies(
         return;
     }
     let is_sender = |session: &Session| stanza.from.as_ref().is_some_and(|from| *from == *session.jid);
-    let needs_copy =
-        |session: &&Arc<Session>| session.slots.get(ENABLED_SLOT).is_some() && !is_sender(session) && !has_original(session);
+    let needs_copy = |session: &&Arc<Session>| {
+        session.slots.get(ENABLED_SLOT).is_some() && !is_sender(session) && !has_original(session)
+    };
     let sessions = context.sessions();
     let mut targets = sessions.iter().filter(needs_copy).peekable();
     if targets.peek().is_none() {
@@ -214,7 +215,8 @@ fn send_copies(
 /// Whether a message is eligible for carbon copies (§6). The table at the top of this file lists the rules.
 fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
     /// The payloads that make a `normal` message part of a conversation.
-    const CONVERSATION_FLAGS: [Flags; 5] = [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
+    const CONVERSATION_FLAGS: [Flags; 5] =
+        [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
     let flags = stanza.flags;
     if flags.has(Flags::PRIVATE) || flags.has(Flags::NO_COPY) {
         return false;

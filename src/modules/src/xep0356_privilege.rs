@@ -174,7 +174,13 @@ async fn send_request(
     if !context.account_exists().await? {
         return Err(Condition::ItemNotFound.into());
     }
-    context.request(kind, to, &payload, IQ_RESPONSE_TIMEOUT, Arc::new(ResponseForwarder { request: request.clone(), inner_id }))
+    context.request(
+        kind,
+        to,
+        &payload,
+        IQ_RESPONSE_TIMEOUT,
+        Arc::new(ResponseForwarder { request: request.clone(), inner_id }),
+    )
 }
 
 struct ResponseForwarder {

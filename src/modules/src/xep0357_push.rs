@@ -218,8 +218,10 @@ async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Regis
 impl IqHandler for Push {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        let (mut requested, mut all) =
-            (Registration::parse(&payload, request.from.resource().unwrap_or_default())?, load_valid_registrations(context).await?);
+        let (mut requested, mut all) = (
+            Registration::parse(&payload, request.from.resource().unwrap_or_default())?,
+            load_valid_registrations(context).await?,
+        );
         requested.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
         requested.consecutive_errors = 0;
         requested.generation = context.access().await?.map(|access| access.generation);
@@ -332,7 +334,8 @@ impl Push {
             }
         };
         for registration in all.0.iter_mut().filter(|it| is_selected(it)) {
-            if registration.burst_count == 0 && context.after(PUBLISH_TIMEOUT, self.notification_handler(registration)).is_err()
+            if registration.burst_count == 0
+                && context.after(PUBLISH_TIMEOUT, self.notification_handler(registration)).is_err()
             {
                 context.count("push", "dropped", 1);
                 continue;

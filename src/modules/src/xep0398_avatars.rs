@@ -196,13 +196,15 @@ impl Hook<OutboundPresence> for Avatars {
             return Flow::Continue;
         }
         let Ok(Some(hash)) = self.presence_hash(context).await else { return Flow::Continue };
-        if stanza
-            .to_element()
-            .is_ok_and(|presence| presence.child(VCARD_UPDATE_NAMESPACE, "x").and_then(|x| x.child(VCARD_UPDATE_NAMESPACE, "photo")).is_none())
-        {
+        if stanza.to_element().is_ok_and(|presence| {
+            presence.child(VCARD_UPDATE_NAMESPACE, "x").and_then(|x| x.child(VCARD_UPDATE_NAMESPACE, "photo")).is_none()
+        }) {
             let stanza = Arc::make_mut(stanza);
             take_child(stanza, VCARD_UPDATE_NAMESPACE, "x");
-            stanza.append(&Element::new(VCARD_UPDATE_NAMESPACE, "x").with_child(Element::new(VCARD_UPDATE_NAMESPACE, "photo").with_text(hash)));
+            stanza.append(
+                &Element::new(VCARD_UPDATE_NAMESPACE, "x")
+                    .with_child(Element::new(VCARD_UPDATE_NAMESPACE, "photo").with_text(hash)),
+            );
             stanza.payload.get_or_insert_with(|| Name::new(VCARD_UPDATE_NAMESPACE, "x"));
             stanza.flags.set(Flags::OTHER);
         }

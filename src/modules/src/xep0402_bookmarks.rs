@@ -43,9 +43,10 @@ const LEGACY_ITEM_ID: &str = "current";
 pub struct Bookmarks(pub(crate) Arc<Pep>);
 
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
-    conversions
-        .presets
-        .push((NATIVE_NODE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
+    conversions.presets.push((
+        NATIVE_NODE,
+        &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")],
+    ));
     conversions.presets.push((LEGACY_NODE, &[("access_model", "whitelist")]));
     conversions.imports.push(Import { key: xep0049_private::KEY, convert: import });
     // Deleting the legacy node does not delete the native bookmarks.
@@ -132,7 +133,8 @@ fn update_native(conference: &Element, before: Option<&Element>) -> Element {
         (group_by_name(old.into_iter().flat_map(Element::children)), group_by_name(conference.children()));
     changed.retain(|name, elements| name.0 != LEGACY_NODE && kept.get(name) != Some(&*elements));
     let translated = translate_conference(conference, NATIVE_NODE);
-    if let Some(before) = before.filter(|it| changed.is_empty() && translate_conference(it, NATIVE_NODE) == translated) {
+    if let Some(before) = before.filter(|it| changed.is_empty() && translate_conference(it, NATIVE_NODE) == translated)
+    {
         return before.clone();
     }
     let mut extensions = old.cloned().unwrap_or_else(|| Element::new(NATIVE_NODE, "extensions"));
@@ -159,8 +161,8 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         .filter_map(|item| Some((item.id.clone(), item.payload.clone().filter(|it| it.is(NATIVE_NODE, "conference"))?)))
         .collect();
     // Keep the element that the client saved if it still matches the native bookmarks.
-    if let Some(storage) =
-        legacy_storage_element(legacy).filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
+    if let Some(storage) = legacy_storage_element(legacy)
+        .filter(|storage| to_native(storage, native).iter().map(|(id, it)| (id, it)).eq(&current))
     {
         return storage.clone();
     }
@@ -171,8 +173,11 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
         with_legacy_parts(translate_conference(conference, LEGACY_NODE).with("jid", id), saved.get(id).copied())
             .with_children(extensions)
     });
-    let others =
-        legacy_storage_element(legacy).into_iter().flat_map(Element::children).filter(|child| room_jid(child).is_none()).cloned();
+    let others = legacy_storage_element(legacy)
+        .into_iter()
+        .flat_map(Element::children)
+        .filter(|child| room_jid(child).is_none())
+        .cloned();
     Element::new(LEGACY_NODE, "storage").with_children(conferences.filter(|it| room_jid(it).is_some()).chain(others))
 }
 

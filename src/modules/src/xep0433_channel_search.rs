@@ -100,10 +100,13 @@ fn parse_search_terms(form: &Form) -> Result<Vec<String>, Refusal> {
         (true, _, 0) | (false, _, 1..=TERMS_MAX) => Ok(terms),
         (true, ..) => bad_request(
             ErrorType::Modify,
-            error_detail("conflicting-fields").with_children(["all", "q"].map(|name| error_detail("var").with_text(name))),
+            error_detail("conflicting-fields")
+                .with_children(["all", "q"].map(|name| error_detail("var").with_text(name))),
             "Search by keyword (q) or list all channels (all), but not both.",
         ),
-        (false, true, _) => bad_request(ErrorType::Modify, error_detail("invalid-search-terms"), "Search for 1 to 16 words."),
+        (false, true, _) => {
+            bad_request(ErrorType::Modify, error_detail("invalid-search-terms"), "Search for 1 to 16 words.")
+        }
         (false, false, _) => bad_request(
             ErrorType::Cancel,
             error_detail("no-search-conditions"),
@@ -135,8 +138,9 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
     let search = request.payload()?;
     let Some(form) = search.child(ns::DATA_FORMS, "x").map(Form::parse).transpose()? else { return Ok(empty_form()) };
     let terms = parse_search_terms(&form)?;
-    let wants_rooms =
-        form.field("types").is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC_SERVICE_TYPE));
+    let wants_rooms = form
+        .field("types")
+        .is_none_or(|types| types.values.is_empty() || types.values.iter().any(|it| it == MUC_SERVICE_TYPE));
     let matches = |channel: &Channel| {
         let searchable_fields = [
             ("sinname", &*channel.name),

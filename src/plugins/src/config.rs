@@ -194,7 +194,9 @@ fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Resul
             return Err(format!("duplicate {kind} name {name}"));
         }
     }
-    (seen.len() <= ENTRIES_PER_LIST_MAX).then_some(()).ok_or_else(|| format!("there can be at most {ENTRIES_PER_LIST_MAX} {kind}s"))
+    (seen.len() <= ENTRIES_PER_LIST_MAX)
+        .then_some(())
+        .ok_or_else(|| format!("there can be at most {ENTRIES_PER_LIST_MAX} {kind}s"))
 }
 
 fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {

@@ -14,7 +14,7 @@ use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaErr
 
 use crate::Hub;
 use crate::config::{Action, Config};
-use crate::grpc::{Client, AUTH_PROVIDER_NAME};
+use crate::grpc::{AUTH_PROVIDER_NAME, Client};
 use crate::rewrite::{reject, reject_too_large};
 use crate::rules::CompiledRule;
 

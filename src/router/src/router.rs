@@ -92,7 +92,15 @@ impl Router {
         let (replicas, status, announcements, readiness) = Default::default();
         let (sasl_pending_permits, sasl_running_permits) =
             (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
-        Self { core: RouterCore::new(parts), replicas, status, announcements, readiness, sasl_pending_permits, sasl_running_permits }
+        Self {
+            core: RouterCore::new(parts),
+            replicas,
+            status,
+            announcements,
+            readiness,
+            sasl_pending_permits,
+            sasl_running_permits,
+        }
     }
 
     /// Registers this node's replica of a shard.

@@ -102,7 +102,9 @@ async fn sample_members(router: &Router) {
             let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
             up < voters.len() && up == voters.len() / 2 + 1
         };
-        gauges.shards_at_risk.set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
+        gauges
+            .shards_at_risk
+            .set(state.placements().filter(|(_, placement)| is_at_risk(&placement.voters)).count() as i64);
     });
 }
 

@@ -99,7 +99,9 @@ impl Builder {
 
     /// Runs the command that the process's arguments name. Call it once, from `main`.
     pub fn run(self) -> ExitCode {
-        if INSTALLED_EXTENSIONS.set(self.0).is_err() || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err() {
+        if INSTALLED_EXTENSIONS.set(self.0).is_err()
+            || rustls::crypto::aws_lc_rs::default_provider().install_default().is_err()
+        {
             eprintln!("vesta: the server, or a TLS provider, was set up twice in this process");
             return ExitCode::FAILURE;
         }

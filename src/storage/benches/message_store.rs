@@ -41,7 +41,8 @@ async fn main() {
     let store = Arc::new(location.open().await);
     match arguments[0].as_str() {
         "append" => {
-            bench_append(&location, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0)).await
+            bench_append(&location, store.clone(), number(2, 200_000), number(3, 512), number(4, 1_000), number(5, 0))
+                .await
         }
         "pages" => bench_paging(&location, store.clone(), number(2, 1_000_000)).await,
         other => panic!("{other} is neither append nor pages"),
@@ -171,7 +172,14 @@ fn entry(id: u64, peer: &BareJid) -> MessageEntry {
     }
 }
 
-async fn bench_append(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u64, in_flight: u64, count: u64, rate: u64) {
+async fn bench_append(
+    location: &DatabaseLocation,
+    store: Arc<SqlStore>,
+    rows: u64,
+    in_flight: u64,
+    count: u64,
+    rate: u64,
+) {
     let accounts = create_accounts(&store, count).await;
     let permits = Arc::new(Semaphore::new(in_flight as usize * 2));
     let mut ticks = (rate > 0).then(|| interval(Duration::from_secs_f64(10.0 / rate as f64)));

@@ -86,7 +86,10 @@ impl SqliteCopy {
     pub async fn open(snapshot: &Path) -> Result<Self, CopyError> {
         Database::sqlite(snapshot).migrate().await?;
         let (mut source, mut tables) = (SqliteConnectOptions::new().filename(snapshot).connect().await?, Vec::new());
-        sqlx::query("DELETE FROM deployment_secrets WHERE name = $1").bind(CLUSTER_SECRET_NAME).execute(&mut source).await?;
+        sqlx::query("DELETE FROM deployment_secrets WHERE name = $1")
+            .bind(CLUSTER_SECRET_NAME)
+            .execute(&mut source)
+            .await?;
         for table in TABLES {
             let count: i64 =
                 source.fetch_one(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"))).await?.try_get(0)?;

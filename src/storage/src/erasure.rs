@@ -76,7 +76,8 @@ impl SqlStore {
                         "AND id > $2 AND id <= $3 AND ", $position, " > 0 ORDER BY id")
             };
         }
-        let sql = self.for_dialect(select_containing!("position($4 IN stanza)"), select_containing!("instr(stanza, $4)"));
+        let sql =
+            self.for_dialect(select_containing!("position($4 IN stanza)"), select_containing!("instr(stanza, $4)"));
         let values = [
             Value::Jid(owner),
             Value::number(after.0),

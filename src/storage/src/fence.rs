@@ -53,7 +53,10 @@ impl FenceChecks {
     }
 
     fn outcome(&self, fence: Fence) -> Option<bool> {
-        self.outcomes_by_shard.get(&fence.shard).filter(|(checked_fence, _)| *checked_fence == fence).map(|(_, passed)| *passed)
+        self.outcomes_by_shard
+            .get(&fence.shard)
+            .filter(|(checked_fence, _)| *checked_fence == fence)
+            .map(|(_, passed)| *passed)
     }
 
     async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {

@@ -44,7 +44,11 @@ fn words(text: &str) -> BTreeSet<String> {
             _ => spaced.push(if character.is_alphanumeric() { character } else { ' ' }),
         }
     }
-    spaced.split_whitespace().take(WORDS_PER_MESSAGE_MAX).map(|word| word.chars().take(WORD_CHARS_MAX).collect()).collect()
+    spaced
+        .split_whitespace()
+        .take(WORDS_PER_MESSAGE_MAX)
+        .map(|word| word.chars().take(WORD_CHARS_MAX).collect())
+        .collect()
 }
 
 /// The index entry of a message, as `[account, id, words]`.
@@ -64,7 +68,9 @@ pub(crate) async fn update_index(
         let Operation::Change(changes) = operation else { continue };
         for change in changes {
             match change {
-                Change::Log(it) if has_search_index && it.archived => added.extend(index_entry(account, it.id, &it.stanza)),
+                Change::Log(it) if has_search_index && it.archived => {
+                    added.extend(index_entry(account, it.id, &it.stanza))
+                }
                 Change::LogReplace { id, .. } => replaced.push((*account, *id)),
                 _ => {}
             }

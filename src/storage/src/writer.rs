@@ -206,7 +206,10 @@ impl Writer {
 
     /// The batch's messages, if [`fenced_append`] can write the whole batch.
     fn entries_for_one_statement<'a>(&self, sub_batch: &'a [Write]) -> Option<Vec<FencedEntry<'a>>> {
-        if self.is_retry || self.has_search_index.load(Ordering::Relaxed) || sub_batch.len() > fenced_append::ENTRIES_MAX {
+        if self.is_retry
+            || self.has_search_index.load(Ordering::Relaxed)
+            || sub_batch.len() > fenced_append::ENTRIES_MAX
+        {
             return None;
         }
         let mut entries: Vec<FencedEntry<'a>> = Vec::with_capacity(sub_batch.len());
@@ -240,9 +243,10 @@ impl Writer {
         sub_batch: &[Write],
     ) -> Result<Vec<Outcome>, Failure> {
         let has_search_index = self.has_search_index.load(Ordering::Relaxed);
-        let outcomes = timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
-            .await
-            .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
+        let outcomes =
+            timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
+                .await
+                .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
         let outcomes = match outcomes {
             Ok(outcomes) => outcomes,
             Err(fault) => {
@@ -285,8 +289,10 @@ impl Failure {
 async fn wait_while_deferrable(queue: &mut mpsc::Receiver<Write>, batch: &mut Vec<Write>) {
     let deadline = Instant::now() + DEFERRAL_MAX;
     while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
-        if matches!(timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await, Ok(0) | Err(_))
-        {
+        if matches!(
+            timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await,
+            Ok(0) | Err(_)
+        ) {
             return;
         }
     }

@@ -159,14 +159,16 @@ mod tests {
 
     #[test]
     fn least_recently_active_sender_is_evicted() {
-        let keys: DedupKeys = (0..TRACKED_SENDERS_MAX as u64).chain([0, 1_000]).map(|sender| key_from(sender, 1)).collect();
+        let keys: DedupKeys =
+            (0..TRACKED_SENDERS_MAX as u64).chain([0, 1_000]).map(|sender| key_from(sender, 1)).collect();
         assert!(keys.contains(key_from(0, 1)) && !keys.contains(key_from(1, 1)) && keys.contains(key_from(2, 1)));
     }
 
     #[test]
     fn recent_origin_ids_are_deduplicated_across_sessions() {
         let with_origin = |sender, origin| DedupKey { origin, ..key_from(sender, origin) };
-        let mut keys: DedupKeys = (1..=TRACKED_ORIGIN_IDS_MAX as u64 + 1).map(|origin| with_origin(7, origin)).collect();
+        let mut keys: DedupKeys =
+            (1..=TRACKED_ORIGIN_IDS_MAX as u64 + 1).map(|origin| with_origin(7, origin)).collect();
         keys.forget(with_origin(7, 3));
         assert_eq!([1, 2, 3].map(|origin| keys.contains(with_origin(8, origin))), [false, true, false]);
     }

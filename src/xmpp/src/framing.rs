@@ -267,11 +267,16 @@ mod tests {
 
     #[test]
     fn open_and_close_become_the_stream_tags() {
-        let open = message_to_stream("<?xml version='1.0'?>\n<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='a&apos;>'/>");
+        let open = message_to_stream(
+            "<?xml version='1.0'?>\n<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='a&apos;>'/>",
+        );
         assert!(open.unwrap().starts_with(
             "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='a&apos;"
         ));
-        assert_eq!(message_to_stream("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'></close>").unwrap(), "</stream:stream>");
+        assert_eq!(
+            message_to_stream("<close xmlns='urn:ietf:params:xml:ns:xmpp-framing'></close>").unwrap(),
+            "</stream:stream>"
+        );
     }
 
     #[test]

@@ -251,7 +251,10 @@ mod tests {
             Ok(Some(Command::Resume { previous: "x".into(), handled: 7 }))
         );
         assert_eq!(parse_command("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Command::Request)));
-        assert_eq!(parse_command("<a xmlns='urn:xmpp:sm:3' h='4294967295'/>"), Ok(Some(Command::Answer { handled: u32::MAX })));
+        assert_eq!(
+            parse_command("<a xmlns='urn:xmpp:sm:3' h='4294967295'/>"),
+            Ok(Some(Command::Answer { handled: u32::MAX }))
+        );
         assert_eq!(parse_command("<r xmlns='urn:xmpp:sm:2'/>"), Ok(None));
     }
 

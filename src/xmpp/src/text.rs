@@ -72,7 +72,11 @@ mod tests {
         for character in (0..=0x7F).map(char::from).chain(['é', '\u{FFFD}', '\u{FFFE}']) {
             let text = format!("romeo@montague.example/{character}orchard");
             assert!(!needs_no_escaping(text.as_bytes()) || escaped(&text) == text, "{character:?}");
-            assert_eq!(needs_no_escaping(text.as_bytes()), escaped(&text) == text && character != '\u{FFFD}', "{character:?}");
+            assert_eq!(
+                needs_no_escaping(text.as_bytes()),
+                escaped(&text) == text && character != '\u{FFFD}',
+                "{character:?}"
+            );
         }
     }
 

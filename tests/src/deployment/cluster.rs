@@ -146,8 +146,11 @@ impl Cluster {
         }
         let mut managers = Vec::new();
         for number in 0..MANAGERS_MAX {
-            let process_options =
-                if number < INITIAL_MANAGERS { process_options(&manager_name(number)) } else { ProcessOptions::default() };
+            let process_options = if number < INITIAL_MANAGERS {
+                process_options(&manager_name(number))
+            } else {
+                ProcessOptions::default()
+            };
             factory
                 .client_addresses
                 .push((free_address(process_options.host.as_ref()), free_address(process_options.host.as_ref())));

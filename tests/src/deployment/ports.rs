@@ -36,7 +36,8 @@ impl Reservations {
 /// # Panics
 /// All ports are taken.
 pub fn free_address(host: Option<&Host>) -> SocketAddr {
-    static PORT_RESERVATIONS: Mutex<Reservations> = Mutex::new(Reservations { block_guards: Vec::new(), unused_ports: 0..0 });
+    static PORT_RESERVATIONS: Mutex<Reservations> =
+        Mutex::new(Reservations { block_guards: Vec::new(), unused_ports: 0..0 });
     let mut reserved = PORT_RESERVATIONS.lock().expect("no earlier allocation panicked");
     loop {
         let address = SocketAddr::from((host.map_or(Ipv4Addr::LOCALHOST, |host| host.address), reserved.next_port()));

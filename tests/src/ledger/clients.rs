@@ -283,7 +283,11 @@ impl Clients {
             }
         };
         if tokio::time::timeout(WAIT_TIMEOUT, progress).await.is_err() {
-            panic!("members {:?} made no progress; {} messages were acked", stuck_members(), self.acked_count() - all_before);
+            panic!(
+                "members {:?} made no progress; {} messages were acked",
+                stuck_members(),
+                self.acked_count() - all_before
+            );
         }
     }
 
@@ -293,7 +297,8 @@ impl Clients {
     /// A message is never acknowledged.
     pub async fn stop_and_drain(&mut self) {
         self.stop.cancel();
-        until("all sent messages to be acked", async || (self.acked_count() >= self.submitted_count()).then_some(())).await;
+        until("all sent messages to be acked", async || (self.acked_count() >= self.submitted_count()).then_some(()))
+            .await;
         // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
         // other senders were handled before they were acknowledged.
         for member in &self.members {
@@ -301,7 +306,11 @@ impl Clients {
             let own_jid = account(member.number);
             let test_message = TestMessage { from: member.number, to: member.number, sequence: 1 };
             member.record.add(history::Event::Sent(test_message));
-            member.client.send(build_chat_message(own_jid.into(), test_message, &self.run_id)).await.expect("there is a session");
+            member
+                .client
+                .send(build_chat_message(own_jid.into(), test_message, &self.run_id))
+                .await
+                .expect("there is a session");
             until("a message to oneself to come back", async || {
                 (member.record.received_count.load(Ordering::Relaxed) > before).then_some(())
             })
@@ -433,7 +442,8 @@ impl Recipients {
         }
         if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) && self.workload.offline_accounts > 0 {
             let offline = self.workload.pairs * 2
-                + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) as u32) % self.workload.offline_accounts;
+                + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) as u32)
+                    % self.workload.offline_accounts;
             return (offline, account(offline).into());
         }
         let contact = self.sender ^ 1;

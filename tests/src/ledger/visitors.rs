@@ -37,7 +37,9 @@ impl LoginProbes {
         for number in 0..count {
             let account = format!("visitor-{number}@{DOMAIN}");
             admin_access.add_user(&account).await;
-            let configs: Vec<_> = (0..access.starttls.len()).map(|manager| config_preferring_manager(access, &account, manager)).collect();
+            let configs: Vec<_> = (0..access.starttls.len())
+                .map(|manager| config_preferring_manager(access, &account, manager))
+                .collect();
             let stop = stop.clone();
             tasks.spawn(async move {
                 let mut login_stats = LoginStats::default();

@@ -117,7 +117,9 @@ impl Runner {
             let found = candidates.iter().position(|it| comparison.matches(it, &actual, &mut self.bindings));
             match found {
                 Some(index) => drop(remaining.remove(index)),
-                None => panic!("{} wanted\n  {}\nand got\n  {}", player.name, format_elements(candidates), to_xml(&actual)),
+                None => {
+                    panic!("{} wanted\n  {}\nand got\n  {}", player.name, format_elements(candidates), to_xml(&actual))
+                }
             }
         }
     }

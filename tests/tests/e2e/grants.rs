@@ -39,7 +39,8 @@ async fn assert_removal_revokes_pep_grants(access: &Access) {
             "<field var='pubsub#access_model'><value>{model}</value></field><field var='pubsub#roster_groups_allowed'><value>Friends</value></field>"
         );
         let form = format!("<configure><x xmlns='jabber:x:data' type='submit'>{fields}</x></configure>");
-        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB_NS}'><create node='{model}'/>{form}</pubsub>")).await;
+        send_iq_set(&mut ann, "", &format!("<pubsub xmlns='{PUBSUB_NS}'><create node='{model}'/>{form}</pubsub>"))
+            .await;
     }
     for (node, affiliation) in [("whitelist", "member"), ("open", "outcast")] {
         let list = format!(

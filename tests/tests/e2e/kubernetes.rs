@@ -46,7 +46,10 @@ impl StepReporter<'_> {
         let moved = self.workload.disconnections()
             - std::mem::replace(&mut self.disconnections, self.workload.disconnections());
         let slowest = self.workload.take_latencies().into_iter().max().unwrap_or_default();
-        println!("{step}: {:.0?}, slowest message {slowest:.2?}, {moved} clients moved", self.step_started_at.elapsed());
+        println!(
+            "{step}: {:.0?}, slowest message {slowest:.2?}, {moved} clients moved",
+            self.step_started_at.elapsed()
+        );
         self.step_started_at = Instant::now();
         assert_eq!(self.workload.new_sessions(), 0, "a client could not resume: {step}");
         assert!(moved == 0 || !step.starts_with("routers"), "a client noticed: {step}");
@@ -119,7 +122,8 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
         let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(400) };
         let mut workload = Clients::start(plan, "kubernetes", &access, access.clone()).await;
         workload.start_sending();
-        let mut steps = StepReporter { release: &release, workload: &workload, step_started_at: started, disconnections: 0 };
+        let mut steps =
+            StepReporter { release: &release, workload: &workload, step_started_at: started, disconnections: 0 };
         steps.finish_step("install", 3, 2).await;
         assert!(release.status().await["routers"][0]["zone"].as_str().unwrap().starts_with("zone-"));
         let has_cost =

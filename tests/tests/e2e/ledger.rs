@@ -84,7 +84,10 @@ fn print_violations(history: &History) -> usize {
     for rule in Rule::ALL {
         let broken: Vec<_> = violations.iter().filter(|violation| violation.rule == rule).collect();
         println!("{rule:?}: broken {} times", broken.len());
-        broken.iter().take(PRINTED_VIOLATIONS_PER_RULE_MAX).for_each(|violation| println!("    {}", violation.description));
+        broken
+            .iter()
+            .take(PRINTED_VIOLATIONS_PER_RULE_MAX)
+            .for_each(|violation| println!("    {}", violation.description));
     }
     violations.len()
 }

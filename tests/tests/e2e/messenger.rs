@@ -270,7 +270,8 @@ fn administrator_manages_nodes_and_reads_reports() {
         let single = Single::start().await;
         let access = &single.access;
         let mut juliet = new_user(access, "juliet", 0).await;
-        let node = async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, PUBSUB_SERVICE, "n1"], rest].concat(), "").await;
+        let node =
+            async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, PUBSUB_SERVICE, "n1"], rest].concat(), "").await;
         assert!(node("create", &["titel=News"]).await.stderr.contains("no setting \"titel\""));
         node("create", &["title=News", "access_model=whitelist"]).await.expect_success();
         node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.expect_success();

@@ -93,7 +93,8 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
 
 /// Checks that an alert's expression is false, causes the fault, and waits until it is true.
 async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
-    let (_, expression) = prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
+    let (_, expression) =
+        prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
     assert_eq!(prometheus.query_values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
     fault.await;
     until(alert, async || prometheus.query_values(&expression).await.pop()).await;

@@ -48,7 +48,8 @@ impl Prosody {
     async fn start() -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-peer").tempdir().expect("a directory");
         let script_output =
-            run_for_output(Command::new(prosody_script_path()).arg("start").arg(directory.path()).arg("--archive")).await;
+            run_for_output(Command::new(prosody_script_path()).arg("start").arg(directory.path()).arg("--archive"))
+                .await;
         let address = script_output.split_whitespace().find_map(|fact| fact.strip_prefix("starttls="));
         let address = address.and_then(|address| address.parse().ok()).expect("the script prints its address");
         let fingerprint = fingerprint(&directory.path().join("clients.pem")).await;
@@ -226,7 +227,10 @@ fn client_pages_through_prosodys_archive() {
         let tenth = tenth.expect("ten messages");
         assert_eq!(read_archived_bodies(archive().catch_up(Some(&tenth.id))).await, numbered_bodies(11..=25));
         let contact = |name| BareJid::parse(name).expect("a bare JID");
-        assert_eq!(read_archived_bodies(archive().with(contact("juliet@localhost")).catch_up(None)).await, numbered_bodies(1..=25));
+        assert_eq!(
+            read_archived_bodies(archive().with(contact("juliet@localhost")).catch_up(None)).await,
+            numbered_bodies(1..=25)
+        );
         assert_eq!(read_archived_bodies(archive().with(contact("tybalt@localhost")).catch_up(None)).await, [""; 0]);
         let mut unknown = archive().catch_up(Some("no-such-id"));
         assert!(matches!(unknown.next().await, Err(Error::Refused(_))));

@@ -219,7 +219,8 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
             cluster.routers[lost].process.kill().await;
             std::fs::remove_dir_all(cluster.routers[lost].data_directory().join("raft")).expect("the Raft log exists");
         }
-        let leads_nothing = async || (cluster.routers[SURVIVING_ROUTER].led_shard_count().await == Some(0)).then_some(());
+        let leads_nothing =
+            async || (cluster.routers[SURVIVING_ROUTER].led_shard_count().await == Some(0)).then_some(());
         until("the last router to lose its leaderships", leads_nothing).await;
         let log_offset = LOST_ROUTERS.map(|lost| cluster.routers[lost].process.log().len());
         LOST_ROUTERS.iter().for_each(|lost| cluster.routers[*lost].restart());

@@ -126,8 +126,11 @@ impl Admin {
     /// Authenticates a console session, which is valid only in its login's credential generation. Only a user action resets its idle timer.
     pub(crate) async fn session_caller(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
-        let account =
-            session.account.as_ref().filter(|_| session.used_at + SESSION_IDLE_MS >= now()).ok_or_else(expired_error)?;
+        let account = session
+            .account
+            .as_ref()
+            .filter(|_| session.used_at + SESSION_IDLE_MS >= now())
+            .ok_or_else(expired_error)?;
         let generation = self.check_access(account, session.generation).await?.ok_or_else(expired_error)?;
         // A router of release 0.1.1 changes a password without raising the generation.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {

@@ -153,8 +153,11 @@ impl Erasure<'_> {
             None => Some(actor).filter(|actor| *actor != ERASED_PLACEHOLDER)?,
         };
         let original_text = text.get(bytes.clone())?.to_owned();
-        let new =
-            if original_text.contains('/') { format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym) } else { self.pseudonym.into() };
+        let new = if original_text.contains('/') {
+            format!("{}/{ERASED_PLACEHOLDER}", self.pseudonym)
+        } else {
+            self.pseudonym.into()
+        };
         text.replace_range(bytes.clone(), &new);
         let shift_offset = |offset: usize| if offset >= bytes.end { offset - bytes.len() + new.len() } else { offset };
         for other in subjects.iter_mut().filter(|other| other.field == field && other.item == item) {

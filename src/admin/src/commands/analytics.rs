@@ -12,8 +12,20 @@ use crate::statistics;
 use crate::types::{DAY_MS, Day, Domain, Done, Page, done, now};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("analytics.daily", "GET /domains/{domain}/analytics/daily", Viewer, "Daily figures", list_daily_figures);
-    registry.add("analytics.rooms", "GET /domains/{domain}/analytics/rooms", Viewer, "Busiest rooms", list_room_activity);
+    registry.add(
+        "analytics.daily",
+        "GET /domains/{domain}/analytics/daily",
+        Viewer,
+        "Daily figures",
+        list_daily_figures,
+    );
+    registry.add(
+        "analytics.rooms",
+        "GET /domains/{domain}/analytics/rooms",
+        Viewer,
+        "Busiest rooms",
+        list_room_activity,
+    );
     registry.add(
         "analytics.clients",
         "GET /domains/{domain}/analytics/clients",

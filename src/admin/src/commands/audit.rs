@@ -37,7 +37,10 @@ struct Entry {
     id: u64,
 }
 
-async fn list_entries(call: Call, AuditSearch { search, list: List { domain, paging } }: AuditSearch) -> Result<Page<Entry>> {
+async fn list_entries(
+    call: Call,
+    AuditSearch { search, list: List { domain, paging } }: AuditSearch,
+) -> Result<Page<Entry>> {
     let text = search.as_deref().unwrap_or_default().trim();
     let rows =
         call.store.audit_page(domain_or_empty(&domain), text, paging.start_number()?, paging.fetch_limit()).await?;

@@ -41,7 +41,13 @@ pub(super) fn register(registry: &mut Registry) {
         "Test directory. Connects with the saved settings, and reports each step.",
         test_ldap,
     );
-    registry.add("ldap.status", "GET /domains/{domain}/ldap/synchronization", Viewer, "Last synchronization", show_sync_status);
+    registry.add(
+        "ldap.status",
+        "GET /domains/{domain}/ldap/synchronization",
+        Viewer,
+        "Last synchronization",
+        show_sync_status,
+    );
     registry.add("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, "Synchronize now", synchronize);
     registry.add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
         show::<OidcForm>(call, domain, oidc::NAME)

@@ -58,7 +58,11 @@ impl Control {
             value: values.collect::<Vec<_>>().join("\n"),
             choices: if field.kind == Kind::Flag { vec!["true".into(), "false".into()] } else { field.choices.clone() },
             is_required: field.is_required,
-            blank_label: if field.name == "domain" && !field.is_kept_if_missing() { "All domains" } else { "Unchanged" },
+            blank_label: if field.name == "domain" && !field.is_kept_if_missing() {
+                "All domains"
+            } else {
+                "Unchanged"
+            },
         }
     }
 }
@@ -188,8 +192,9 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
                 .call(&request.caller, &name, command.input_from_text(values().chain([(&field.name, value)])))
                 .await
             {
-                let error =
-                    error.kind.with_detail(format!("{done} of {} succeeded; {value} failed: {error}", bulk_values.len()));
+                let error = error
+                    .kind
+                    .with_detail(format!("{done} of {} succeeded; {value} failed: {error}", bulk_values.len()));
                 return render_form(&request, command, bulk_values[done..].to_vec(), Some(&error));
             }
         }

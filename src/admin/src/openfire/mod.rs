@@ -101,8 +101,10 @@ async fn handle(
             String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
         let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
         let query = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
-        let (call, method) =
-            (Call { admin, caller, domain, query, body: format::parse_body(&body_text)?, body_text }, head.method.as_str());
+        let (call, method) = (
+            Call { admin, caller, domain, query, body: format::parse_body(&body_text)?, body_text },
+            head.method.as_str(),
+        );
         match path[0] {
             "users" | "lockouts" => Box::pin(users::route(&call, method, &path)).await,
             "groups" => Box::pin(groups::route(&call, method, &path[1..])).await,

@@ -59,7 +59,9 @@ async fn store_events(
 ) -> Result<()> {
     let mut pending = admin.store.count_deliveries(&webhook.name, "pending").await?;
     for (id, event) in events {
-        if pending >= PENDING_DELIVERIES_MAX || !fair_share.admits(event, pending as usize, PENDING_DELIVERIES_MAX as usize) {
+        if pending >= PENDING_DELIVERIES_MAX
+            || !fair_share.admits(event, pending as usize, PENDING_DELIVERIES_MAX as usize)
+        {
             metrics::count_delivery(&webhook.name, "dropped");
             continue;
         }

@@ -140,7 +140,10 @@ impl Service {
             _ => {}
         }
         if let Some(event) = reply_to {
-            relation = self.stanza_id(xmpp, event.as_str()).await.map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
+            relation = self
+                .stanza_id(xmpp, event.as_str())
+                .await
+                .map(|id| Element::new(REPLY_NAMESPACE, "reply").with("id", id));
         }
         let file = match &msgtype {
             Content::Image(it) => Some((&it.source, it.filename(), it.caption())),
@@ -153,7 +156,8 @@ impl Service {
             (Some((MediaSource::Plain(uri), name, caption)), _) => {
                 let (server, id) = uri.parts().ok()?;
                 let url = self.media_url(server.as_str(), id, name)?;
-                let attachment = Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
+                let attachment =
+                    Element::new(OOB_NAMESPACE, "x").with_child(Element::new(OOB_NAMESPACE, "url").with_text(&url));
                 (caption.map_or(url.clone(), |caption| format!("{caption}\n{url}")), Some(attachment))
             }
             (Some(_), _) => return None,

@@ -142,8 +142,15 @@ impl Protocol for Mqtt {
             .iter()
             .filter_map(|it| if let Target::Room(room) = &it.target { Some(room.clone()) } else { None })
             .collect();
-        let (has_subscribed, nodes_to_subscribe, unacked, last_packet_id, expected_echoes, presence_payloads, retained_fingerprints) =
-            Default::default();
+        let (
+            has_subscribed,
+            nodes_to_subscribe,
+            unacked,
+            last_packet_id,
+            expected_echoes,
+            presence_payloads,
+            retained_fingerprints,
+        ) = Default::default();
         let (version, status_topic) = (config.version, config.status_topic.clone());
         Ok((
             Self {

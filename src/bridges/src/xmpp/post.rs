@@ -37,7 +37,9 @@ impl Post {
             message.attribute("id").unwrap_or_default(),
             message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default(),
         );
-        let quotation = message.children().find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
+        let quotation = message
+            .children()
+            .find(|it| it.is(FALLBACK_NAMESPACE, "fallback") && it.attribute("for") == Some(REPLY_NAMESPACE));
         let bound = |name| quotation?.child(FALLBACK_NAMESPACE, "body")?.attribute(name)?.parse::<usize>().ok();
         let quoted = bound("start").unwrap_or(0)..bound("end").unwrap_or(0);
         let reactions =

@@ -67,8 +67,11 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
             .into_iter()
             .zip(media.attribute_values_for("rtpmap", id).flat_map(|it| it.split('/')))
             .for_each(|(name, value)| payload.set(name, value));
-        for parameter in
-            media.attribute_values_for("fmtp", id).flat_map(|it| it.split(';')).map(str::trim).filter(|it| !it.is_empty())
+        for parameter in media
+            .attribute_values_for("fmtp", id)
+            .flat_map(|it| it.split(';'))
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
         {
             let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
             payload.push(Element::new(RTP_NS, "parameter").with("name", name).with("value", value));
@@ -84,7 +87,8 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
     }
     for (semantics, sources) in media.attribute_values("ssrc-group").map(split_first_word) {
         let sources = sources.split(' ').map(|it| Element::new(SOURCE_ATTRIBUTES_NS, "source").with("ssrc", it));
-        description.push(Element::new(SOURCE_ATTRIBUTES_NS, "ssrc-group").with("semantics", semantics).with_children(sources));
+        description
+            .push(Element::new(SOURCE_ATTRIBUTES_NS, "ssrc-group").with("semantics", semantics).with_children(sources));
     }
     let mut sources: Vec<_> = media.attribute_values("ssrc").map(|it| split_first_word(it).0).collect();
     sources.dedup();
@@ -147,8 +151,9 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
         let transport = Element::new(ICE_UDP_NS, "transport")
             .with_optional("ufrag", value("ice-ufrag"))
             .with_optional("pwd", value("ice-pwd"));
-        let transport =
-            transport.with_child(fingerprint).with_children(media.attribute_values("candidate").filter_map(candidate_to_jingle));
+        let transport = transport
+            .with_child(fingerprint)
+            .with_children(media.attribute_values("candidate").filter_map(candidate_to_jingle));
         let senders = SENDERS_BY_DIRECTION
             .iter()
             .find(|(name, _)| value(name).is_some())
@@ -242,8 +247,9 @@ fn media_attributes(description: &Element) -> Vec<String> {
             _ => {}
         }
     }
-    let msid =
-        children_named(description, "source").flat_map(Element::children).find(|it| attribute_or_empty(it, "name") == "msid");
+    let msid = children_named(description, "source")
+        .flat_map(Element::children)
+        .find(|it| attribute_or_empty(it, "name") == "msid");
     lines.extend(msid.map(|it| format!("msid:{}", attribute_or_empty(it, "value"))));
     lines
 }
@@ -260,7 +266,8 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
             .child(RTP_NS, "description")
             .zip(content.child(ICE_UDP_NS, "transport"))
             .ok_or_else(|| invalid_sdp_error("is not RTP over ICE"))?;
-        let fingerprint = transport.child(DTLS_NS, "fingerprint").ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
+        let fingerprint =
+            transport.child(DTLS_NS, "fingerprint").ok_or_else(|| invalid_sdp_error("has no DTLS fingerprint"))?;
         let direction = SENDERS_BY_DIRECTION
             .iter()
             .find(|(_, senders)| senders[usize::from(!is_initiator)] == attribute_or_empty(content, "senders"))

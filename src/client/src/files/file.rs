@@ -100,7 +100,11 @@ pub struct OutgoingFile {
 impl OutgoingFile {
     /// Creates a file of `size` bytes from a reader. The recipient gets no hash, unless you add one to `info`.
     pub fn new(name: &str, size: u64, reader: impl AsyncRead + Send + Unpin + 'static) -> Self {
-        Self { info: FileInfo { name: name.into(), size, ..FileInfo::default() }, reader: Box::new(reader), sent_bytes: 0 }
+        Self {
+            info: FileInfo { name: name.into(), size, ..FileInfo::default() },
+            reader: Box::new(reader),
+            sent_bytes: 0,
+        }
     }
 
     /// Opens a file on disk, and reads it once to compute its hashes.
@@ -196,7 +200,11 @@ impl<'a> Sink<'a> {
         if !self.is_complete() {
             return Err(TransferError::Corrupt("size"));
         }
-        if self.hasher.zip(self.expected_hash).is_some_and(|(hasher, (_, expected_hash))| hasher.finish() != expected_hash) {
+        if self
+            .hasher
+            .zip(self.expected_hash)
+            .is_some_and(|(hasher, (_, expected_hash))| hasher.finish() != expected_hash)
+        {
             return Err(TransferError::Corrupt("hash"));
         }
         Ok(self.writer.flush().await?)

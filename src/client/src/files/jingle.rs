@@ -19,8 +19,14 @@ pub(super) const FILE_TRANSFER_NS: &str = "urn:xmpp:jingle:apps:file-transfer:5"
 const SOCKS5_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:s5b:1";
 const IN_BAND_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:ibb:1";
 const HASHES_NS: &str = "urn:xmpp:hashes:2";
-pub(super) const FEATURES: [&str; 6] =
-    [JINGLE, FILE_TRANSFER_NS, SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS, HASHES_NS, "urn:xmpp:hash-function-text-names:sha-256"];
+pub(super) const FEATURES: [&str; 6] = [
+    JINGLE,
+    FILE_TRANSFER_NS,
+    SOCKS5_TRANSPORT_NS,
+    IN_BAND_TRANSPORT_NS,
+    HASHES_NS,
+    "urn:xmpp:hash-function-text-names:sha-256",
+];
 
 /// One side of a Jingle session that transfers a single file.
 pub(super) struct Transfer {
@@ -119,7 +125,11 @@ impl Transfer {
 
     async fn send_transport_info(&mut self, sid: &str, name: &str, candidate: Option<&StreamHost>) -> Result<()> {
         let report = Element::new(SOCKS5_TRANSPORT_NS, name).with_optional("cid", candidate.map(|it| &it.id));
-        self.send("transport-info", [Element::new(SOCKS5_TRANSPORT_NS, "transport").with("sid", sid).with_child(report)]).await
+        self.send(
+            "transport-info",
+            [Element::new(SOCKS5_TRANSPORT_NS, "transport").with("sid", sid).with_child(report)],
+        )
+        .await
     }
 
     async fn next_transport_info(&mut self) -> Result<Element> {
@@ -276,7 +286,9 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element)
     let content = contents(jingle).next().filter(|it| it.attribute("senders") != Some("responder"))?;
     let (description, transport) = (
         content.child(FILE_TRANSFER_NS, "description")?.clone(),
-        transport_of(jingle).filter(|it| [SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS].contains(&it.namespace()))?.clone(),
+        transport_of(jingle)
+            .filter(|it| [SOCKS5_TRANSPORT_NS, IN_BAND_TRANSPORT_NS].contains(&it.namespace()))?
+            .clone(),
     );
     let element = description.child(FILE_TRANSFER_NS, "file")?;
     let text = |name| element.child(FILE_TRANSFER_NS, name).map(Element::text);

@@ -142,7 +142,9 @@ impl OfferedHosts {
     /// Opens the bytestream through the host that the peer has connected to, and activates it if the host is a proxy.
     pub(super) async fn open(&mut self, client: &Client, host: &StreamHost) -> Result<TcpStream> {
         if !host.is_proxy {
-            return with_stall_timeout(&mut self.direct_connection).await?.map_err(|_| malformed_error("the peer has not connected"));
+            return with_stall_timeout(&mut self.direct_connection)
+                .await?
+                .map_err(|_| malformed_error("the peer has not connected"));
         }
         let stream = host.connect(client, &self.address).await?;
         let activate = Element::new(NAMESPACE, "activate").with_text(self.peer.as_str());
@@ -154,7 +156,11 @@ impl OfferedHosts {
 }
 
 /// Serves SOCKS5 handshakes on `socket`, and sends the first connection that requests one of `addresses` to `direct_connection`.
-async fn accept_direct_connection(socket: TcpListener, addresses: [String; 2], direct_connection: oneshot::Sender<TcpStream>) {
+async fn accept_direct_connection(
+    socket: TcpListener,
+    addresses: [String; 2],
+    direct_connection: oneshot::Sender<TcpStream>,
+) {
     let addresses = &addresses;
     let handshake = |mut stream: TcpStream| async move {
         let (mut greeting, mut request) = ([0; 2], [0; bytestreams::REQUEST_BYTES]);

@@ -56,7 +56,8 @@ impl Room {
     }
 
     async fn list_admin_items(&self, filter: Item) -> Result<Vec<Item>, Error> {
-        Ok(admin::Query::parse(&self.get_required_payload(&admin::Query { items: vec![filter] }.to_element()).await?)?.items)
+        Ok(admin::Query::parse(&self.get_required_payload(&admin::Query { items: vec![filter] }.to_element()).await?)?
+            .items)
     }
 
     /// Retracts any occupant's message (XEP-0425). `reference` is the stanza id that the room gave the message.

@@ -16,7 +16,7 @@ use crate::client::SessionInfo;
 use crate::config::Keepalive;
 use crate::connection::{Command, Connection, QUEUED_EVENTS_MAX, Request};
 use crate::event::Event;
-use crate::extension::{UNREAD_WHILE_AWAITING_IQ_MAX, UNREAD_ITEMS_MAX};
+use crate::extension::{UNREAD_ITEMS_MAX, UNREAD_WHILE_AWAITING_IQ_MAX};
 use crate::management::{Input, Output};
 use crate::pending::PendingRequests;
 use crate::stream::{Reader, SessionStart, Stream, Writer};

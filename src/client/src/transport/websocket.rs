@@ -31,7 +31,8 @@ pub(crate) async fn connect(
     message_bytes_max: usize,
 ) -> Result<WebSocket, tungstenite::Error> {
     let request = ClientRequestBuilder::new(url.parse()?).with_sub_protocol(framing::SUBPROTOCOL);
-    let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).max_message_size(Some(message_bytes_max));
+    let config =
+        WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).max_message_size(Some(message_bytes_max));
     let (inner, _) = tokio_tungstenite::client_async_with_config(request, transport, Some(config)).await?;
     Ok(WebSocket { inner, input: Vec::new(), output: Vec::new(), sent_bytes: 0 })
 }

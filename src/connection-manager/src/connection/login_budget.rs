@@ -55,7 +55,10 @@ impl LoginBudget {
             bind_gate: Semaphore::new(1),
             wait_max,
             waiting: AtomicUsize::new(0),
-            load: Mutex::new(Load { stanzas_per_request: INITIAL_STANZAS_PER_REQUEST, congested_until: Instant::now() }),
+            load: Mutex::new(Load {
+                stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
+                congested_until: Instant::now(),
+            }),
         }
     }
 

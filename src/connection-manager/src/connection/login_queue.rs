@@ -155,8 +155,9 @@ impl LoginQueue {
         let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
         let is_over_quota = permit.is_none();
         let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
-        let slot_time =
-            Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR).min(self.limits.login_wait).max(SLOT_TIME_MIN);
+        let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR)
+            .min(self.limits.login_wait)
+            .max(SLOT_TIME_MIN);
         let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_TIME } else { slot_time }, &mut work).await {
             Ok(done) => done,
             Err(_) => {

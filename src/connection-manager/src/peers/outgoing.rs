@@ -4,7 +4,7 @@ use base64::Engine as _;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::session::{BIDI_NAMESPACE, BIDI_FEATURE_NAMESPACE, MESSAGE_IDS_NAMESPACE, NegotiatedStream};
+use super::session::{BIDI_FEATURE_NAMESPACE, BIDI_NAMESPACE, MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, Route, dialback, dns, tls};
 

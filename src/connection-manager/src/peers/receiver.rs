@@ -109,7 +109,8 @@ impl Receiver {
             self.stanzas_accepted = self.stanzas_read;
             return None;
         }
-        let (stanzas, read, uplink) = (std::mem::take(&mut self.pending), self.stanzas_read, context.shared.uplink.clone());
+        let (stanzas, read, uplink) =
+            (std::mem::take(&mut self.pending), self.stanzas_read, context.shared.uplink.clone());
         let (queue_jid, authentication) = (negotiated.queue_jid.clone(), negotiated.authentication.clone());
         self.pending_bytes = 0;
         let call = move |is_repeated: bool| {

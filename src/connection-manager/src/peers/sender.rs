@@ -61,7 +61,8 @@ impl Sender {
             self.position = self.position.max(queued.position);
             let start = out.len();
             if let Some(id) = queued.id.filter(|_| negotiated.has_message_ids) {
-                write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>").expect("writing to a vector cannot fail");
+                write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>")
+                    .expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
             if negotiated.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {

@@ -170,7 +170,8 @@ impl Session {
             // Do not read a component's stanzas until the reply to its handshake has been written.
             while !may_read
                 && self.receiver.has_capacity()
-                && self.xml.output.len() < if self.is_anonymous() { ANONYMOUS_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
+                && self.xml.output.len()
+                    < if self.is_anonymous() { ANONYMOUS_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
                 && self.negotiated.greeting.is_none()
             {
                 match self.xml.scan()? {
@@ -313,14 +314,18 @@ impl Session {
             _ if self.closes_at.is_some() && element.name() != "a" => {}
             _ => match Command::read(element)?.ok_or(StreamCondition::UnsupportedStanzaType)? {
                 // Prosody sends `<enable/>` after its first stanzas.
-                Command::Enable { .. } if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming => {
+                Command::Enable { .. }
+                    if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming =>
+                {
                     management::write_enabled(&mut self.xml.output, None);
                     self.receiver.begin_counting();
                     self.sender.begin_counting();
                     self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
                     self.has_stream_management = true;
                 }
-                Command::Request if self.has_stream_management => self.read_count_at_ack_request = Some(self.receiver.stanzas_read),
+                Command::Request if self.has_stream_management => {
+                    self.read_count_at_ack_request = Some(self.receiver.stanzas_read)
+                }
                 Command::Answer { handled } if self.has_stream_management => {
                     self.sender.acknowledge(handled)?;
                     self.progressed_at = Instant::now();
@@ -412,7 +417,9 @@ impl Session {
     async fn finish(mut self, cause: CloseCause) {
         match self.negotiated.is_component() {
             true => tracing::info!(component = %self.negotiated.queue_jid, %cause, "a component has disconnected"),
-            false => tracing::debug!(queue = %self.negotiated.queue_jid, %cause, "a stream with another server has ended"),
+            false => {
+                tracing::debug!(queue = %self.negotiated.queue_jid, %cause, "a stream with another server has ended")
+            }
         }
         self.pending_poll = None;
         if self.negotiated.is_sending {
@@ -426,7 +433,11 @@ impl Session {
                 _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
-            self.context.shared.uplink.call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone()).await;
+            self.context
+                .shared
+                .uplink
+                .call_peer_queue(&self.negotiated.queue_jid, CLOSE_TIMEOUT, |_| call.clone())
+                .await;
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) =

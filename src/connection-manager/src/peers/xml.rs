@@ -94,7 +94,14 @@ pub(super) struct XmlStream {
 impl XmlStream {
     pub(super) fn new(io: impl Io + 'static) -> Self {
         let scanner = Scanner::new(Limits::BEFORE_AUTHENTICATION);
-        Self { io: Box::new(io), scanner, input: Default::default(), output: Vec::new(), written_bytes: 0, has_header: false }
+        Self {
+            io: Box::new(io),
+            scanner,
+            input: Default::default(),
+            output: Vec::new(),
+            written_bytes: 0,
+            has_header: false,
+        }
     }
 
     /// Begins a new stream on the same connection.

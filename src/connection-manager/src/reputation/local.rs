@@ -55,7 +55,8 @@ impl LocalReputation {
     /// Replaces all bans with `bans`.
     pub(super) fn replace_bans(&self, bans: &HashMap<IpAddr, Duration>) {
         let now = Instant::now();
-        *self.bans.lock() = bans.iter().map(|(address, left)| (*address, now + (*left).min(BAN_DURATION_MAX))).collect();
+        *self.bans.lock() =
+            bans.iter().map(|(address, left)| (*address, now + (*left).min(BAN_DURATION_MAX))).collect();
     }
 }
 

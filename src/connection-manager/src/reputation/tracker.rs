@@ -65,7 +65,8 @@ impl ReputationTracker {
 
     async fn exchange(&self, shared: &dyn ReputationStore, local_connections: Vec<(IpAddr, u32)>) {
         let report = timeout(STORE_EXCHANGE_TIMEOUT, shared.exchange(&local_connections)).await;
-        let report = report.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {STORE_EXCHANGE_TIMEOUT:?}"))));
+        let report =
+            report.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {STORE_EXCHANGE_TIMEOUT:?}"))));
         let before = self.is_shared_available.lock().replace(report.is_ok());
         self.metrics.limits_shared.set(report.is_ok().into());
         match report {

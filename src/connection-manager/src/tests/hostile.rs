@@ -174,7 +174,9 @@ fn t6_plaintext_after_starttls_closes_the_connection() {
         let header = header(HOSTS[0]);
         let half = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mech";
         let after_long_whitespace = format!("{}<", "\n".repeat(5_000));
-        for injected in [super::client::PLAIN_AUTH_XML, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &after_long_whitespace] {
+        for injected in
+            [super::client::PLAIN_AUTH_XML, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &after_long_whitespace]
+        {
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
             plaintext.open(HOSTS[0]).await;
             plaintext.send(&format!("{STARTTLS}{injected}")).await;

@@ -625,7 +625,9 @@ fn stanzas_behind_a_waiting_start_request_survive_the_clients_exit() {
         loop {
             match router.next().await {
                 ToRouter::Inbound { event: Inbound::Stanza(stanza, _), .. } if stanza.id.is_some() => break,
-                ToRouter::Inbound { event: Inbound::Ended(reason), .. } => panic!("the message was dropped: {reason:?}"),
+                ToRouter::Inbound { event: Inbound::Ended(reason), .. } => {
+                    panic!("the message was dropped: {reason:?}")
+                }
                 // Writing to the closed socket soon fails.
                 _ => {
                     delivered += 1;

@@ -10,7 +10,7 @@ use vesta_wire::attach::RouterInfo;
 
 use super::Uplink;
 use super::backoff::Backoff;
-use super::peer::{REDIAL_DELAY_MIN, REDIAL_DELAY_MAX};
+use super::peer::{REDIAL_DELAY_MAX, REDIAL_DELAY_MIN};
 
 impl Uplink {
     /// Tries the configured names in order whenever no router is linked.

@@ -117,7 +117,10 @@ impl RouterLink {
             && let Ok(permit) = self.try_reserve()
         {
             receipts.last_confirmed = receipts.last_received;
-            permit.send(ToRouter::Taken { receipt: receipts.last_received, refused: std::mem::take(&mut receipts.refused_receipts) });
+            permit.send(ToRouter::Taken {
+                receipt: receipts.last_received,
+                refused: std::mem::take(&mut receipts.refused_receipts),
+            });
         }
     }
 

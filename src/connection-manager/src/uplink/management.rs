@@ -327,7 +327,8 @@ mod tests {
     #[test]
     fn backlog_throttling_ends_when_the_client_acks_or_stalls() {
         let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
-        let large = Envelope { content: vec![b' '; BACKLOG_THRESHOLD_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
+        let large =
+            Envelope { content: vec![b' '; BACKLOG_THRESHOLD_BYTES / 2].into(), ..Envelope::clone(&message(0)) };
         (0..4).for_each(|_| management.push_unacked(Arc::new(large.clone())));
         assert!(
             management.has_backlog() && management.should_request_ack(Sequence(4)),

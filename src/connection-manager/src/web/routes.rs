@@ -133,7 +133,9 @@ async fn dispatch(
         Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
         Route::Upload => files::upload(web, request).await,
         Route::Download => files::download(web, client, request.into_parts().0).await,
-        Route::Challenge => serve_acme_challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await,
+        Route::Challenge => {
+            serve_acme_challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await
+        }
         Route::Module => module_routes::respond(web, request).await,
         Route::Chat => chat::respond(web, request).await,
     }

@@ -97,7 +97,8 @@ impl Account {
         let bytes = self.roster.as_ref().map_or(0, |roster| roster.bytes)
             + self.keys.bytes()
             + rules.chain(values).sum::<usize>();
-        let has_data = !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
+        let has_data =
+            !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
         ((has_data || self.retain_caches) && !self.is_being_imported)
             .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
     }

@@ -78,8 +78,11 @@ impl Context<'_> {
     }
 
     fn signal_stanza(&self, name: &str, topic: &str, content: Bytes, to: &[Jid]) -> (Envelope, Vec<Jid>) {
-        let signal =
-            Envelope { content, payload: Some(Name::new(SIGNAL_NAMESPACE, name)), ..Envelope::iq(IqType::Result, topic, None) };
+        let signal = Envelope {
+            content,
+            payload: Some(Name::new(SIGNAL_NAMESPACE, name)),
+            ..Envelope::iq(IqType::Result, topic, None)
+        };
         let local =
             to.iter().filter(|to| !to.is_full() && self.domain_kind(to.domain()).is_some_and(DomainKind::is_local));
         (signal.with_from(self.account.jid.clone()), local.cloned().collect())
@@ -88,7 +91,9 @@ impl Context<'_> {
 
 /// Passes a stanza to its module if it is a signal.
 pub(crate) async fn receive_signal(context: &mut Context<'_>, stanza: &Envelope) -> bool {
-    let Some(payload) = stanza.payload.as_ref().filter(|payload| &*payload.namespace == SIGNAL_NAMESPACE) else { return false };
+    let Some(payload) = stanza.payload.as_ref().filter(|payload| &*payload.namespace == SIGNAL_NAMESPACE) else {
+        return false;
+    };
     let is_local = |from: &BareJid| context.domain_kind(from.domain()).is_some_and(DomainKind::is_local);
     let Some(from) = stanza.from.as_ref().and_then(Jid::as_bare).filter(is_local) else { return false };
     if let Some((name, handler)) = context.hooks.signals.iter().find(|(name, _)| *name == &*payload.name) {

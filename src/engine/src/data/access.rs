@@ -84,8 +84,9 @@ impl Access {
     /// providers. In that case `internal` has the highest priority, `oidc` the lowest, and the others are ordered by name.
     pub fn owner(&self) -> Option<&str> {
         let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
-        let providers =
-            providers.filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX)).filter(|name| *name != CERTIFICATE_PROVIDER);
+        let providers = providers
+            .filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX))
+            .filter(|name| *name != CERTIFICATE_PROVIDER);
         providers.min_by_key(|name| (*name != INTERNAL, *name == "oidc", *name))
     }
 

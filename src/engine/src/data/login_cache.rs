@@ -191,8 +191,9 @@ mod tests {
     fn cache_keeps_the_newest_entries_up_to_twice_the_limit() {
         let logins = LoginCache::default();
         (0..3 * CACHED_LOGINS_MIN).for_each(|number| insert(&logins, &account(number)));
-        let kept =
-            (0..3 * CACHED_LOGINS_MIN).filter(|number| take_succeeds(&logins, FENCE, &account(*number), Hash::Sha1)).count();
+        let kept = (0..3 * CACHED_LOGINS_MIN)
+            .filter(|number| take_succeeds(&logins, FENCE, &account(*number), Hash::Sha1))
+            .count();
         assert_eq!(kept, 2 * CACHED_LOGINS_MIN);
         assert!(!take_succeeds(&logins, FENCE, &account(0), Hash::Sha1));
     }

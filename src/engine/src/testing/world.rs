@@ -210,7 +210,11 @@ impl World {
         // The deduplication table keeps two windows, so rotating it twice clears it.
         self.ports.dedup_table.rotate();
         self.ports.dedup_table.rotate();
-        self.ports.state().bound_sessions.iter_mut().for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
+        self.ports
+            .state()
+            .bound_sessions
+            .iter_mut()
+            .for_each(|bound| bound.stored_id_at_leader_change = bound.last_stored_id);
     }
 
     /// Pauses all store writes from now on, so that none becomes durable.

@@ -9,7 +9,8 @@ use crate::{account_from_username, sanitize_vcard_field};
 
 /// Attributes that change with the password: Active Directory's, OpenLDAP's ppolicy, and shadow accounts.
 const PASSWORD_CHANGE_ATTRIBUTES: [&str; 3] = ["pwdLastSet", "pwdChangedTime", "shadowLastChange"];
-const ACCOUNT_STATE_ATTRIBUTES: [&str; 4] = ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
+const ACCOUNT_STATE_ATTRIBUTES: [&str; 4] =
+    ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
 /// The bit ACCOUNTDISABLE of `userAccountControl`.
 const ACCOUNT_DISABLED_BIT: u64 = 2;
 /// The seconds from the Windows epoch (1601) to the Unix epoch (1970).
@@ -50,7 +51,10 @@ impl Ldap {
     pub(super) fn user_attributes(&self) -> Vec<String> {
         let profile =
             self.config.vcard.fields().flat_map(|(_, attributes)| attributes).chain([&self.config.username_attribute]);
-        profile.cloned().chain(PASSWORD_CHANGE_ATTRIBUTES.into_iter().chain(ACCOUNT_STATE_ATTRIBUTES).map(Into::into)).collect()
+        profile
+            .cloned()
+            .chain(PASSWORD_CHANGE_ATTRIBUTES.into_iter().chain(ACCOUNT_STATE_ATTRIBUTES).map(Into::into))
+            .collect()
     }
 
     /// Converts a value of the user name attribute to the account's JID.

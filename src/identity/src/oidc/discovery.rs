@@ -107,10 +107,16 @@ impl Oidc {
         let mut cache = self.cache.lock().clone();
         // If another task finished a load while this one waited for the permit, reuse its result.
         if cache.last_attempt.as_ref().is_none_or(|(at, _)| *at < requested_at) {
-            tokio::time::sleep_until(cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + RELOAD_INTERVAL_MIN))
-                .await;
-            let error =
-                self.fetch_provider_info().await.map(|loaded| cache.current = Some(Arc::new(loaded))).err().map(|it| it.to_string());
+            tokio::time::sleep_until(
+                cache.last_attempt.as_ref().map_or(requested_at, |(at, _)| *at + RELOAD_INTERVAL_MIN),
+            )
+            .await;
+            let error = self
+                .fetch_provider_info()
+                .await
+                .map(|loaded| cache.current = Some(Arc::new(loaded)))
+                .err()
+                .map(|it| it.to_string());
             if let Some(cause) =
                 error.as_ref().filter(|_| cache.last_attempt.as_ref().is_none_or(|(_, before)| *before != error))
             {

@@ -149,7 +149,8 @@ impl Exporter<'_> {
                 for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
                     write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
                 }
-                self.properties_element(account)?.map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
+                self.properties_element(account)?
+                    .map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
                 for StoredItem { collection, key, position, value } in
                     self.runtime.block_on(self.store.all_items(account))?
                 {
@@ -209,7 +210,8 @@ impl Exporter<'_> {
             .with_optional("role", role.as_ref().map(|it| &it.role))
             .with_optional("role-domain", role.as_ref().map(|it| &it.domain).filter(|domain| !domain.is_empty()))
             .with_children(self.properties_element(account)?);
-        let credentials = if self.dialect == Dialect::Personal { Vec::new() } else { self.credential_elements(account)? };
+        let credentials =
+            if self.dialect == Dialect::Personal { Vec::new() } else { self.credential_elements(account)? };
         Ok(if is_locked {
             vec![state.with_children(credentials)]
         } else {

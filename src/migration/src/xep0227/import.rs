@@ -158,7 +158,8 @@ impl Import<'_> {
 }
 
 fn entity_row(element: &Element) -> std::result::Result<Row, xml::SkipReason> {
-    let (text, value) = (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
+    let (text, value) =
+        (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
     Ok(match element.name() {
         "value" => Row::Change(Change::DataPut { key: text("key"), value }),
         "properties" => Row::Properties(element.text()),

@@ -56,7 +56,9 @@ impl Rooms {
                 moderate(context, room, from, &payload, stanza).await?;
                 done(Effects::default())
             }
-            (ns::MUC_ADMIN, false) => reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element()),
+            (ns::MUC_ADMIN, false) => {
+                reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
+            }
             (ns::MUC_ADMIN, true) => done(room.apply_changes(from, &admin::Query::parse(&payload)?)?),
             (ns::MUC_OWNER, is_set) => {
                 room.check_owner(from)?;

@@ -18,8 +18,8 @@ use vesta_xmpp::{
 };
 
 use super::room::{
-    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, find_corrections,
-    creator_key, leave_confirmation, not_in_room_presence, owns_every_room,
+    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, creator_key,
+    find_corrections, leave_confirmation, not_in_room_presence, owns_every_room,
 };
 use super::{Creation, Rooms, discovery, relay, removal, requests};
 

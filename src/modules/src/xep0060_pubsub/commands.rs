@@ -33,7 +33,13 @@ pub(super) fn declare(declarations: &mut Declarations) {
     );
     let text = "Edit node. Omitted fields keep their values.";
     declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
-    declarations.command("pubsub.show", "GET /domains/{domain}/nodes/{node}/settings", Viewer, "Settings", show_settings);
+    declarations.command(
+        "pubsub.show",
+        "GET /domains/{domain}/nodes/{node}/settings",
+        Viewer,
+        "Settings",
+        show_settings,
+    );
     declarations.command(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
@@ -216,7 +222,9 @@ async fn update(call: Call, Details { target, configuration }: Details) -> Resul
 }
 
 async fn configure(call: Call, Settings { target, settings }: Settings) -> Result<Done> {
-    target.send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?)).await?;
+    target
+        .send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?))
+        .await?;
     done(format!("Configured the node {:?}.", target.node))
 }
 

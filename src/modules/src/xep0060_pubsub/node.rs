@@ -141,7 +141,11 @@ impl Node {
         const NODE_OVERHEAD_BYTES: usize = 1024;
         const MEMBER_OVERHEAD_BYTES: usize = 384;
         let index: usize = self.index.iter().flatten().map(|entry| size_of::<ItemEntry>() + entry.key.len()).sum();
-        NODE_OVERHEAD_BYTES + self.options.bytes() + self.members.len() * MEMBER_OVERHEAD_BYTES + index + self.last_item_bytes()
+        NODE_OVERHEAD_BYTES
+            + self.options.bytes()
+            + self.members.len() * MEMBER_OVERHEAD_BYTES
+            + index
+            + self.last_item_bytes()
     }
 
     pub(super) fn is_subscribed(&self, jid: &Jid, now: Timestamp) -> bool {

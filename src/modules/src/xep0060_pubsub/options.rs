@@ -126,7 +126,8 @@ impl Options {
             } else {
                 "has an invalid value"
             };
-            let invalid = || Refusal::from(Condition::NotAcceptable).with_text(format!("{FIELD_PREFIX}{name} {reason}."));
+            let invalid =
+                || Refusal::from(Condition::NotAcceptable).with_text(format!("{FIELD_PREFIX}{name} {reason}."));
             match normalize(*kind, &field.values).ok_or_else(invalid)? {
                 values if values.is_empty() || values == [*default] => changed.0.remove(name),
                 values => changed.0.insert(name, values),

@@ -223,7 +223,9 @@ impl Pubsub {
                 let identities = vec![Identity::new("pubsub", "service").with_name("Publish-subscribe")];
                 Ok(Some(Info { identities, features: features.collect(), ..Info::default() }.to_element()))
             }
-            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => self.list_nodes(context, from, &payload).await.map(Some),
+            (ns::DISCO_ITEMS, StanzaType::Iq(IqType::Get), _) => {
+                self.list_nodes(context, from, &payload).await.map(Some)
+            }
             (ns::PING, StanzaType::Iq(IqType::Get), _) => Ok(None),
             (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
                 Ok(Some(memberships_result(verb, &load_memberships(context, from).await?, context.now())))
@@ -282,7 +284,8 @@ impl Pubsub {
             *notifications = nodes.commit(context).await?;
             return Ok(());
         }
-        for (name, _) in load_memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
+        for (name, _) in
+            load_memberships(context, from).await?.iter().filter(|(_, member)| !member.subscriptions.is_empty())
         {
             let marker =
                 Envelope::iq(IqType::Get, "", Some(&Element::new(INTERNAL_NAMESPACE, "available").with("node", name)));

@@ -237,7 +237,8 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "max_payload_size=100");
     let item = |content: &str| format!("<publish node='n'><item>{content}</item></publish>");
-    let with_options = |pairs| format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", pairs));
+    let with_options =
+        |pairs| format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", pairs));
     for (request, expected) in [
         (String::new(), "bad-request"),
         ("<publish/>".into(), "nodeid-required"),
@@ -337,7 +338,11 @@ fn every_registered_option_is_a_valid_precondition() {
     let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
                    publish_node_full=reject collection=";
     let [juliet, _] = set_up_node(&world, options);
-    assert_set(&juliet, &format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", options)), OK);
+    assert_set(
+        &juliet,
+        &format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", options)),
+        OK,
+    );
     assert_set(&juliet, &create_xml("m", "purge_offline=1"), "not-acceptable");
 }
 

@@ -120,7 +120,16 @@ impl<'p> Transaction<'p> {
         };
         let address = if profile.is_personal { context.account.jid.clone() } else { context.account.jid.to_domain() };
         let (changes, has_node_changes, changed_members, changed_item_nodes, notifications) = Default::default();
-        Ok(Self { profile, address, state, changes, has_node_changes, changed_members, changed_item_nodes, notifications })
+        Ok(Self {
+            profile,
+            address,
+            state,
+            changes,
+            has_node_changes,
+            changed_members,
+            changed_item_nodes,
+            notifications,
+        })
     }
 
     /// Whether the account has never had a node.

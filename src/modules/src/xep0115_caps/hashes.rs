@@ -76,7 +76,8 @@ pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
     });
     let version_2 = hash_input_v2(info).map(|input| digest(Hash::Sha256, input)).map(|hash| {
         (
-            Element::new(CAPS2_NAMESPACE, "c").with_child(Element::new(HASHES_NAMESPACE, "hash").with("algo", "sha-256").with_text(&hash)),
+            Element::new(CAPS2_NAMESPACE, "c")
+                .with_child(Element::new(HASHES_NAMESPACE, "hash").with("algo", "sha-256").with_text(&hash)),
             format!("{CAPS2_NAMESPACE}#sha-256.{hash}"),
         )
     });
@@ -130,8 +131,11 @@ fn hash_input_v1(info: &Info) -> Option<String> {
     }
     // The hash input does not delimit its sections, so a response could move a feature into another section and keep the hash. Such a
     // response must not reach the shared cache.
-    let hides_notify_feature =
-        identity_parts.iter().map(String::as_str).chain(form_parts.iter().copied()).any(|part| part.ends_with(NOTIFY_SUFFIX));
+    let hides_notify_feature = identity_parts
+        .iter()
+        .map(String::as_str)
+        .chain(form_parts.iter().copied())
+        .any(|part| part.ends_with(NOTIFY_SUFFIX));
     let form_types: Vec<_> = forms.iter().map(|form| form.form_type()).collect();
     let is_valid = is_unique(&identities) && is_unique(&features) && is_unique(&form_types) && !hides_notify_feature;
     let parts: Vec<&str> = identity_parts.iter().map(String::as_str).chain(features).chain(form_parts).collect();

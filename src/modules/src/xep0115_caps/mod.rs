@@ -130,8 +130,10 @@ fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a Sessio
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
 fn set_session_caps(context: &mut Context<'_>, session: u64, cached_caps: Option<SessionCaps>) {
-    let Some(mut sessions) =
-        context.account.take_cached::<SessionCapsList>().or_else(|| cached_caps.as_ref().map(|_| SessionCapsList::default()))
+    let Some(mut sessions) = context
+        .account
+        .take_cached::<SessionCapsList>()
+        .or_else(|| cached_caps.as_ref().map(|_| SessionCapsList::default()))
     else {
         return;
     };
@@ -182,7 +184,9 @@ impl Capabilities {
             return;
         }
         let before = before.map(|cached_caps| cached_caps.interests.clone()).unwrap_or_default();
-        if let Some(current_interests) = self.resolve_interests(context, session, before.clone(), listener.clone()).await {
+        if let Some(current_interests) =
+            self.resolve_interests(context, session, before.clone(), listener.clone()).await
+        {
             listener.on_session_interests(context, session, current_interests.difference(&before).collect()).await;
         }
     }
@@ -247,7 +251,8 @@ impl Capabilities {
 }
 
 fn interests_in(info: &Info) -> Interests {
-    let nodes = hashes::interests(info).filter(|node| node.len() <= NODE_NAME_BYTES_MAX && !node.contains(['\n', '\r']));
+    let nodes =
+        hashes::interests(info).filter(|node| node.len() <= NODE_NAME_BYTES_MAX && !node.contains(['\n', '\r']));
     Interests::new(nodes.take(NOTIFY_NODES_MAX).map(str::to_owned).collect())
 }
 

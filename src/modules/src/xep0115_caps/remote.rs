@@ -9,7 +9,7 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::hashes::AdvertisedCaps;
-use super::{Capabilities, InterestListener, Interests, KEY_PREFIX, DISCO_TIMEOUT, interests_in};
+use super::{Capabilities, DISCO_TIMEOUT, InterestListener, Interests, KEY_PREFIX, interests_in};
 use crate::entity::hash_name;
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
@@ -52,8 +52,9 @@ pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc
 impl RemoteCapsTracker {
     async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
-            let is_new =
-                resources.get(resource).map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised.node);
+            let is_new = resources
+                .get(resource)
+                .map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised.node);
             if is_new {
                 resources.insert(resource.clone(), (advertised.node.clone(), None));
             }

@@ -72,7 +72,8 @@ impl Conversation {
     fn record_delivery(&mut self, number: usize) -> TestCaseResult {
         prop_assert!(self.seen_in_session.insert(number), "message {} was delivered twice in one session", number);
         if self.seen.insert(number) && self.sent_messages[number].0 == self.ordered_kind {
-            let later = self.seen.range(number + 1..).find(|other| self.sent_messages[**other] == self.sent_messages[number]);
+            let later =
+                self.seen.range(number + 1..).find(|other| self.sent_messages[**other] == self.sent_messages[number]);
             prop_assert_eq!(later, None, "a later message was delivered before message {}", number);
         }
         Ok(())
@@ -103,8 +104,12 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
     if is_slow {
         world.set_slow();
     }
-    let mut conversation =
-        Conversation { sent_messages: Vec::new(), ordered_kind, seen: BTreeSet::new(), seen_in_session: BTreeSet::new() };
+    let mut conversation = Conversation {
+        sent_messages: Vec::new(),
+        ordered_kind,
+        seen: BTreeSet::new(),
+        seen_in_session: BTreeSet::new(),
+    };
     let mut juliet: Option<Actor<'_>> = None;
     for step in steps {
         match (*step, juliet) {

@@ -70,7 +70,10 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
     let last = advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     assert!(last.len() == 1 && last[0].contains("Jules") && last[0].contains("<delay"), "{last:?}");
-    assert_eq!((advertise_caps(&stranger, NICK_NODE, NICK_NODE).len(), advertise_caps(&juliet, NICK_NODE, NICK_NODE).len()), (0, 1));
+    assert_eq!(
+        (advertise_caps(&stranger, NICK_NODE, NICK_NODE).len(), advertise_caps(&juliet, NICK_NODE, NICK_NODE).len()),
+        (0, 1)
+    );
     assert_eq!(world.count("caps queried"), 1);
     assert!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).is_empty());
     world.forget_received();
@@ -221,8 +224,9 @@ fn bookmarks_are_converted_both_ways() {
     world.forget_received();
     send_iq(&juliet, "set", "", &private_storage_query(OLD_BOOKMARKS));
     assert_receives(&juliet, &["<event id='ball@rooms.example.com' <nick>J", OK]);
-    let conference =
-        format!("<conference xmlns='{BOOKMARKS_NODE}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>");
+    let conference = format!(
+        "<conference xmlns='{BOOKMARKS_NODE}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>"
+    );
     send_iq(
         &juliet,
         "set",
@@ -238,7 +242,9 @@ fn bookmarks_are_converted_both_ways() {
         &juliet,
         "set",
         "",
-        &wrap_in_pubsub(&format!("<retract node='{BOOKMARKS_NODE}' notify='1'><item id='ball@rooms.example.com'/></retract>")),
+        &wrap_in_pubsub(&format!(
+            "<retract node='{BOOKMARKS_NODE}' notify='1'><item id='ball@rooms.example.com'/></retract>"
+        )),
     );
     assert_receives(&juliet, &[OK, "Tomb", OK, "<retract"]);
     let expected = "jid='tomb@rooms.example.com' <url !ball@";
@@ -281,7 +287,13 @@ fn displayed_marker_is_published_and_hidden_from_the_contact() {
     let markers = "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/><displayed xmlns='urn:xmpp:mds:displayed:0'><stanza-id xmlns='urn:xmpp:sid:0' by='juliet@example.com' id='s1'/></displayed>";
     juliet.sends(&format!("<message type='chat' to='romeo@example.com'>{markers}</message>"));
     assert_receives(&romeo, &["chat-markers !mds"]);
-    assert_iq_response(&juliet, "get", "", &items_request("urn:xmpp:mds:displayed:0"), "id='romeo@example.com' id='s1'");
+    assert_iq_response(
+        &juliet,
+        "get",
+        "",
+        &items_request("urn:xmpp:mds:displayed:0"),
+        "id='romeo@example.com' id='s1'",
+    );
 }
 
 #[test]
@@ -409,7 +421,10 @@ fn cached_last_item_follows_publications_options_retractions_and_expiry() {
         assert!(last_nicks(&world, name).contains(&format!(">{name}<")));
     }
     let options = form("pubsub#", "deliver_payloads=0");
-    change(&format!("<pubsub xmlns='{}'><configure node='{NICK_NODE}'>{options}</configure></pubsub>", ns::PUBSUB_OWNER));
+    change(&format!(
+        "<pubsub xmlns='{}'><configure node='{NICK_NODE}'>{options}</configure></pubsub>",
+        ns::PUBSUB_OWNER
+    ));
     assert!(last_nicks(&world, "a").contains("<item id='current'/>"));
     change(&wrap_in_pubsub(&format!("<retract node='{NICK_NODE}'><item id='current'/></retract>")));
     assert_eq!(last_nicks(&world, "b"), "");

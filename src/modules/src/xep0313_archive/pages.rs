@@ -206,7 +206,8 @@ impl QueryHandler {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         let expected_count = ids.len() as u64;
-        let query = StoredQuery { ids: Some(ids.into_iter().collect()), limit: QUERY_IDS_MAX as u32, ..unfiltered_query() };
+        let query =
+            StoredQuery { ids: Some(ids.into_iter().collect()), limit: QUERY_IDS_MAX as u32, ..unfiltered_query() };
         match context.store().log_count(&context.account.jid, &query).await? {
             found if found == expected_count => Ok(()),
             _ => Err(Condition::ItemNotFound.into()),

@@ -106,7 +106,8 @@ impl SpamReports {
         let old = context.data(REPORTS_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
         new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
-        let kept = old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX)).cloned();
+        let kept =
+            old.iter().chain(&new).skip((old.len() + new.len()).saturating_sub(REPORTS_PER_ACCOUNT_MAX)).cloned();
         context
             .write(vec![Change::DataPut {
                 key: REPORTS_KEY.into(),
@@ -173,7 +174,8 @@ impl IqHandler for SpamReports {
             return erase_reports_about(context, &jid_attribute(&payload, "jid")?.to_bare()).await;
         }
         let after = payload.attribute("after").and_then(|after| BareJid::parse(after).ok());
-        let page = context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
+        let page =
+            context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
         let mut list =
             Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
         for (_, value) in page {

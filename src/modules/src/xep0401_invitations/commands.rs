@@ -13,7 +13,7 @@ use vesta_management::types::{Address, Domain, Done, OneDomain, done};
 use vesta_management::{Call, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
-use super::tokens::{DeleteUnusable, NAMESPACE, KEY_PREFIX, service_address};
+use super::tokens::{DeleteUnusable, KEY_PREFIX, NAMESPACE, service_address};
 use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::erasure::refers_to;
 

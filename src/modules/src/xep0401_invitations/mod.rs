@@ -216,7 +216,8 @@ impl IqHandler for Invitations {
                 return Ok(Some(command.answer(command::Status::Canceled, None).to_element()));
             }
             (INVITE_NODE, _) => {
-                let allows_registration = self.config.accounts == Accounts::Users || self.available_commands(context).len() > 1;
+                let allows_registration =
+                    self.config.accounts == Accounts::Users || self.available_commands(context).len() > 1;
                 create.with("contact", "true").with_optional("account", flag(allows_registration))
             }
             (_, None) => {

@@ -162,7 +162,8 @@ impl Placer {
 
     /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can be admitted.
     fn record_lost_routers(&self, state: &MetaState) {
-        let is_lost = |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
+        let is_lost =
+            |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
         let lost: BTreeSet<_> = state.entries().map(|entry| entry.info.node).filter(is_lost).collect();
         self.router.set_lost_routers(lost);
     }

@@ -54,7 +54,12 @@ pub(super) async fn stored_queues(leader: &dyn Leadership) -> Result<Vec<BareJid
     leader.await_earlier_writes(&placeholder_account("")).await?;
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
-        let page = leader.peers().router.store.data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000).await?;
+        let page = leader
+            .peers()
+            .router
+            .store
+            .data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000)
+            .await?;
         let Some((last, _)) = page.last() else { return Ok(queues) };
         after = Some(last.clone());
         queues.extend(page.iter().filter_map(|(_, address)| BareJid::parse(&String::from_utf8_lossy(address)).ok()));
@@ -67,7 +72,8 @@ fn parse_stored_message(entry: &StoredMessage) -> Option<(u128, Envelope)> {
 }
 
 fn placeholder_account(queue_jid: &str) -> BareJid {
-    BareJid::parse(&format!("{:032x}@{PLACEHOLDER_DOMAIN}", digest128(&[queue_jid.as_bytes()]))).expect("digits are a valid localpart")
+    BareJid::parse(&format!("{:032x}@{PLACEHOLDER_DOMAIN}", digest128(&[queue_jid.as_bytes()])))
+        .expect("digits are a valid localpart")
 }
 
 impl Journal {
@@ -233,8 +239,10 @@ impl Journal {
         if self.message_count == 0 {
             self.usage = Usage::default();
         }
-        let (changes, queue_jid) =
-            (ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(), self.queue_jid.clone());
+        let (changes, queue_jid) = (
+            ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(),
+            self.queue_jid.clone(),
+        );
         let done = move |outcome| match outcome {
             Ok(()) | Err(StoreError::Fenced) => {}
             Err(error) => {

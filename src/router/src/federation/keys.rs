@@ -12,7 +12,11 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
-pub(super) async fn stream_key(router: &RouterCore, queue_jid: &BareJid, stream_id: &str) -> Result<String, StoreError> {
+pub(super) async fn stream_key(
+    router: &RouterCore,
+    queue_jid: &BareJid,
+    stream_id: &str,
+) -> Result<String, StoreError> {
     let Some(local) = queue_jid.local() else {
         let secret = router.engine().settings().peers.components.get(queue_jid.domain()).cloned();
         return Ok(secret

@@ -134,8 +134,12 @@ impl Peers {
     }
 
     pub fn statuses(&self) -> Vec<(BareJid, PeerStatus)> {
-        let statuses =
-            self.queues.lock().iter().map(|(queue_jid, it)| (queue_jid.clone(), it.status.lock().clone())).collect::<Vec<_>>();
+        let statuses = self
+            .queues
+            .lock()
+            .iter()
+            .map(|(queue_jid, it)| (queue_jid.clone(), it.status.lock().clone()))
+            .collect::<Vec<_>>();
         statuses.into_iter().filter(|(_, status)| !status.state.is_empty()).collect()
     }
 
@@ -245,7 +249,8 @@ impl dyn Leadership {
                         }
                     };
                     let own = queues.iter().filter(|queue_jid| {
-                        shard_of(queue_jid.as_str(), leader.peers().router.shards()) == ShardId(leader.peers().fence.shard)
+                        shard_of(queue_jid.as_str(), leader.peers().router.shards())
+                            == ShardId(leader.peers().fence.shard)
                     });
                     own.for_each(|queue_jid| leader.dispatch(queue_jid, Event::Wake));
                 })

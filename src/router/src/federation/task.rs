@@ -338,7 +338,8 @@ impl QueueTask {
 
     fn back_off(&mut self) {
         self.disconnected_at = clock::instant();
-        self.retry_at = self.disconnected_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_DELAY_MAX);
+        self.retry_at =
+            self.disconnected_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_DELAY_MAX);
         self.consecutive_failures += 1;
     }
 
@@ -389,11 +390,13 @@ impl QueueTask {
             ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
         };
         for stream in self.streams.iter_mut().filter(|stream| stream.pending_poll.is_some()) {
-            let stanzas =
-                self.window.take_batch(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
+            let stanzas = self
+                .window
+                .take_batch(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
             stream.batch += u64::from(!stanzas.is_empty());
             let is_due = now
-                >= stream.polled_at + if stream.last_acked_batch < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
+                >= stream.polled_at
+                    + if stream.last_acked_batch < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
                 caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
             }
@@ -422,7 +425,11 @@ impl QueueTask {
     }
 
     fn dial(&mut self, now: Instant) {
-        if self.pending_dial.take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT).is_some() {
+        if self
+            .pending_dial
+            .take_if(|(manager, since, _)| manager.is_closed() || now > *since + STREAM_TIMEOUT)
+            .is_some()
+        {
             self.back_off();
         }
         let is_needed =
@@ -441,10 +448,14 @@ impl QueueTask {
         let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {
-            Some(_) => quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dial_permits.try_take(quota_key, 1)),
+            Some(_) => {
+                quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dial_permits.try_take(quota_key, 1))
+            }
             None => self.leader.peers().router.peer_dial_permits.try_take(None, 1),
         };
-        if let Some((manager, permit)) = managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit) {
+        if let Some((manager, permit)) =
+            managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit)
+        {
             manager.send(ToManager::Dial(self.queue_jid.clone()));
             self.pending_dial = Some((manager.clone(), now, permit));
         }
@@ -454,7 +465,9 @@ impl QueueTask {
         PeerStatus {
             state: match () {
                 () if !self.streams.is_empty() => "connected",
-                () if self.wants_dial || (self.pending_dial.is_some() && self.consecutive_failures == 0) => "connecting",
+                () if self.wants_dial || (self.pending_dial.is_some() && self.consecutive_failures == 0) => {
+                    "connecting"
+                }
                 () if self.consecutive_failures > 0 || self.is_component() => "failing",
                 () => "idle",
             },

@@ -54,7 +54,8 @@ impl Window {
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
     pub(super) fn has_capacity(&self) -> bool {
         let QueueSize { stanzas, bytes } = self.unstored.total;
-        self.items.len() - (stanzas as usize) < STORED_STANZAS_AND_BYTES_MAX.0 && self.bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
+        self.items.len() - (stanzas as usize) < STORED_STANZAS_AND_BYTES_MAX.0
+            && self.bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
     }
 
     pub(super) fn admits_unstored(&self, stanza: &Envelope) -> bool {

@@ -114,9 +114,11 @@ impl MetaCommand {
                 routers: vec![bootstrap_node.into()],
                 ..of_kind(KIND_BOOTSTRAP)
             },
-            MetaCommand::Admit { entry, replaces_node } => {
-                MetaMessage { routers: vec![entry.into()], node: replaces_node.map(|node| node.0), ..of_kind(KIND_ADMIT) }
-            }
+            MetaCommand::Admit { entry, replaces_node } => MetaMessage {
+                routers: vec![entry.into()],
+                node: replaces_node.map(|node| node.0),
+                ..of_kind(KIND_ADMIT)
+            },
             MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_LEAVE) },
             MetaCommand::Resize(size) => MetaMessage { size: *size, ..of_kind(KIND_RESIZE) },
             MetaCommand::Move { shard, to } => of_shard(KIND_MOVE, shard, to),

@@ -331,7 +331,8 @@ mod tests {
     #[test]
     fn entries_of_every_kind_round_trip() {
         let batch = encode_batch(&[Bytes::from_static(b"bind"), Bytes::new()]);
-        for payload in [EntryPayload::Blank, EntryPayload::Normal(batch), EntryPayload::Membership(joint_membership())] {
+        for payload in [EntryPayload::Blank, EntryPayload::Normal(batch), EntryPayload::Membership(joint_membership())]
+        {
             let entry = Entry { log_id: log_id(2, 5), payload };
             assert_eq!(decode_entry(&encode_entry(&entry)).unwrap(), entry);
         }

@@ -114,7 +114,8 @@ impl Database {
     }
 
     fn verify_integrity(&self, durable: u64) -> Result<IntegrityMark, ReadError> {
-        let newest = self.node.get(marks::INTEGRITY_MARK_KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
+        let newest =
+            self.node.get(marks::INTEGRITY_MARK_KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
         if durable > newest.batch {
             return Err(ReadError::DurableBatchLost { durable, reached: newest.batch });
         }

@@ -341,8 +341,13 @@ impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
         let committed = request.committed;
         let request = convert::append_from_wire(request).map_err(to_stopped_refusal)?;
-        let reply =
-            self.inner.raft.append_entries(request).await.map(convert::append_reply_to_wire).map_err(to_stopped_refusal)?;
+        let reply = self
+            .inner
+            .raft
+            .append_entries(request)
+            .await
+            .map(convert::append_reply_to_wire)
+            .map_err(to_stopped_refusal)?;
         if !matches!(reply, AppendReply::HigherVote(_)) {
             self.inner.last_contact.record();
             if let Some(committed) = committed {

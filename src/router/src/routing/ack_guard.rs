@@ -245,7 +245,8 @@ impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
             // `OUTCOME_ABANDONED` is not overwritten.
-            let _ = frame.outcome.compare_exchange(OUTCOME_INTACT, OUTCOME_DROPPED, Ordering::Relaxed, Ordering::Relaxed);
+            let _ =
+                frame.outcome.compare_exchange(OUTCOME_INTACT, OUTCOME_DROPPED, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }

@@ -234,7 +234,10 @@ mod tests {
         assert_eq!(take_expired(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
         lane.push(room_broadcast(StanzaType::Presence(PresenceType::Unavailable)));
         (0..=BROADCASTS_PER_SHARD_MAX).for_each(|_| lane.push(groupchat()));
-        assert_eq!(take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(), BROADCASTS_PER_SHARD_MAX + 1);
+        assert_eq!(
+            take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(),
+            BROADCASTS_PER_SHARD_MAX + 1
+        );
         assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");
     }
 }

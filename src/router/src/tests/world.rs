@@ -574,7 +574,8 @@ impl World {
     /// The reachable router that believes that it leads a shard.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
         let leads = |name: &&&str| {
-            !self.network.partitioned_nodes.lock().contains(**name) && self.router(name).active_shard_leader(shard).is_some()
+            !self.network.partitioned_nodes.lock().contains(**name)
+                && self.router(name).active_shard_leader(shard).is_some()
         };
         self.router_names.lock().iter().find(leads).copied()
     }

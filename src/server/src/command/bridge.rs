@@ -52,7 +52,9 @@ impl BridgeArguments {
         }
         let bridges = settings.bridges.prepare(Some(&self.protocol)).map_err(config_error)?;
         if bridges.is_empty() {
-            return Err(config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into());
+            return Err(
+                config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into()
+            );
         }
         runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
     }

@@ -84,16 +84,19 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                     let marker =
                         Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
                     let about = about.trim_end_matches(['.', ' ']).to_owned();
-                    return subject
-                        .subcommand(clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)));
+                    return subject.subcommand(
+                        clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
+                    );
                 };
                 let known: Vec<_> = legacy
                     .get_arguments()
                     .filter_map(|it| field_for_argument(command, it.get_id().as_str()))
                     .map(|it| &it.name)
                     .collect();
-                let added: Vec<_> =
-                    fields.filter(|field| !field.is_required && !known.contains(&&field.name)).map(argument_for_field).collect();
+                let added: Vec<_> = fields
+                    .filter(|field| !field.is_required && !known.contains(&&field.name))
+                    .map(argument_for_field)
+                    .collect();
                 subject.mut_subcommand(verb, |legacy| legacy.args(added))
             })
         },

@@ -78,8 +78,9 @@ impl SmokeTest {
             }
             self.run_checks(server, &accounts, &password, &trust).await
         };
-        let mut outcome =
-            tokio::time::timeout(self.timeout.0, test).await.unwrap_or_else(|elapsed| Err(step_failure("the test", elapsed)));
+        let mut outcome = tokio::time::timeout(self.timeout.0, test)
+            .await
+            .unwrap_or_else(|elapsed| Err(step_failure("the test", elapsed)));
         for account in accounts {
             if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
                 output::error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
@@ -133,8 +134,9 @@ impl SmokeTest {
         output::line("Messages arrived in both directions.");
 
         if self.delete_pod {
-            let pod =
-                managers.1.ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
+            let pod = managers
+                .1
+                .ok_or_else(|| step_failure("deleting a pod", "the session's connection manager is unknown"))?;
             let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
             deleted.await.map_err(|error| step_failure("deleting a pod", error))?;
         } else {

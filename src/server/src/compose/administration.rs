@@ -134,8 +134,8 @@ impl Configuration for RouterConfiguration {
             self.router.replace_engine(engine);
             // Cached filter rules depend on the modules, and the data of a disabled service changes without its leader.
             if effective.hosts != applied.1.hosts || effective.modules != applied.1.modules {
- self.router.clear_caches();
-}
+                self.router.clear_caches();
+            }
             self.engines
                 .hub
                 .retain_queues(|name| effective.plugins.grpc.iter().any(|it| it.enabled && it.name == name));

@@ -110,7 +110,8 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
         if let Some(path) = config.client_ca_file.as_ref().filter(|_| config.has(Provider::Certificate)) {
             cas.insert(
                 host.domain.clone(),
-                ClientCa::load(path).map_err(|error| config_error_for("authentication.client_ca_file")(error.to_string()))?,
+                ClientCa::load(path)
+                    .map_err(|error| config_error_for("authentication.client_ca_file")(error.to_string()))?,
             );
         }
     }

@@ -236,7 +236,8 @@ impl Node {
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
         let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
-        let (engine, routers) = (self.engines.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
+        let (engine, routers) =
+            (self.engines.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
         let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, identity::host_name(), connections));
@@ -257,7 +258,8 @@ impl Node {
         config.web = super::web::config(&self.settings, &self.data, roles)?;
         config.routers = routers.unwrap_or(config.routers);
         let credentials = secrets::redis(&self.settings)?;
-        let redis = credentials.as_ref().map(|credentials| manager::redis_reputation(credentials, &config.name)).transpose()?;
+        let redis =
+            credentials.as_ref().map(|credentials| manager::redis_reputation(credentials, &config.name)).transpose()?;
         if let Some(redis) = redis.clone() {
             self.spawn(self.live.clone().follow("Redis credentials", credentials, secrets::redis, move |new| {
                 new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new))

@@ -30,7 +30,8 @@ pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfi
     let (http, https, is_default) = listen_addresses(settings, roles);
     let has_listener = !http.is_empty() || !https.is_empty();
     let Settings { web, files, .. } = settings;
-    let storage = (has_listener && has_upload_storage(settings, roles)).then(|| upload_storage(settings, data)).transpose()?;
+    let storage =
+        (has_listener && has_upload_storage(settings, roles)).then(|| upload_storage(settings, data)).transpose()?;
     Ok(WebConfig {
         optional: if is_default { [&http[..], &https].concat() } else { Vec::new() },
         http,
@@ -105,7 +106,11 @@ pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
 /// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
 pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && domain == "localhost" && settings.web.public_url.is_none();
-    listen_addresses(settings, roles).0.first().filter(|_| is_local).map(|http| format!("http://localhost:{}/", http.port()))
+    listen_addresses(settings, roles)
+        .0
+        .first()
+        .filter(|_| is_local)
+        .map(|http| format!("http://localhost:{}/", http.port()))
 }
 
 /// The DNS name in `web.public_url`, if it is not a virtual host's domain.

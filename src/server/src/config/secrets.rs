@@ -95,9 +95,10 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
 pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
     const KEY: &str = "modules.external_services.secret_file";
     let turn = &mut modules.external_services;
-    if let Some(secret) =
-        read_secret_file(KEY, Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()))?
-    {
+    if let Some(secret) = read_secret_file(
+        KEY,
+        Some(Path::new(&turn.secret_file)).filter(|_| turn.needs_secret() && !turn.secret_file.is_empty()),
+    )? {
         turn.secret = secret;
     }
     if turn.needs_secret() && turn.secret.is_empty() {

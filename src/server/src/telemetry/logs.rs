@@ -118,11 +118,9 @@ mod tests {
     /// Logs one event with [`INJECTED_NAME`] in its fields and in its span's fields, and returns the output.
     fn log_output(format: LogFormat, colours: bool) -> String {
         let lines = CapturedLog::default();
-        let subscriber = tracing_subscriber::registry().with(parse_filter("info").expect("a filter")).with(format_layer(
-            format,
-            lines.clone(),
-            colours,
-        ));
+        let subscriber = tracing_subscriber::registry()
+            .with(parse_filter("info").expect("a filter"))
+            .with(format_layer(format, lines.clone(), colours));
         tracing::subscriber::with_default(subscriber, || {
             let _entered = tracing::info_span!("stream", peer = %INJECTED_NAME).entered();
             tracing::info!(jid = %INJECTED_NAME, count = 7, name = INJECTED_NAME, "refused {INJECTED_NAME}");

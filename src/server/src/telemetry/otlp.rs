@@ -90,8 +90,10 @@ impl Otlp {
                 connection.map(|it| (it.clone(), Signal::new(name, &it.receiver(), limit, counters))),
             )
         };
-        let (traces, logs) =
-            (connect("traces", &export.traces, export.span_queue_size)?, connect("logs", &export.logs, export.log_queue_size)?);
+        let (traces, logs) = (
+            connect("traces", &export.traces, export.span_queue_size)?,
+            connect("logs", &export.logs, export.log_queue_size)?,
+        );
         Ok(Some(Self {
             spans: traces
                 .map(|(connection, signal)| tracer_provider(&connection, signal, &resource, export))

@@ -16,7 +16,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use vesta_telemetry::{Queue, QueueLevel};
 
-static SPAN_QUEUE: Queue = Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
+static SPAN_QUEUE: Queue =
+    Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
 static LOG_QUEUE: Queue =
     Queue::new("telemetry_logs", "Log records waiting for export. When full, further records are dropped.");
 

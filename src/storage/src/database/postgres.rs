@@ -126,7 +126,8 @@ impl Server {
 
 /// Applies the session settings. They are statements and not start-up parameters, because PgBouncer refuses or drops those.
 async fn configure(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    let settings = TIMEOUT_SETTINGS.iter().chain(&PLANNER_SETTINGS).map(|(name, value)| format!("SET {name} = '{value}';"));
+    let settings =
+        TIMEOUT_SETTINGS.iter().chain(&PLANNER_SETTINGS).map(|(name, value)| format!("SET {name} = '{value}';"));
     connection.execute(sqlx::AssertSqlSafe(settings.collect::<String>())).await.map(drop)
 }
 

@@ -185,10 +185,16 @@ pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabas
     let romeo = account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
     mark_delivered(&store, &romeo, id(2)).await;
-    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState { last: id(2), ..MessageStoreState::default() });
+    assert_eq!(
+        read_store_state(&store, &romeo).await,
+        MessageStoreState { last: id(2), ..MessageStoreState::default() }
+    );
     append(&store, &romeo, [entry(3, JULIET)]).await;
     assert_eq!(store.log_prune("montague.example", id(99), 10).await, Ok(2));
-    assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState { last: id(3), ..MessageStoreState::default() });
+    assert_eq!(
+        read_store_state(&store, &romeo).await,
+        MessageStoreState { last: id(3), ..MessageStoreState::default() }
+    );
     store.close().await;
 }
 

@@ -170,7 +170,8 @@ async fn read_only_standby_is_treated_as_unavailable() {
     database.execute(role).await;
     let (mut relay, url) = Relay::in_front_of(&database).await;
     relay.start().await;
-    let store = SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout_options()).await.expect("opens");
+    let store =
+        SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout_options()).await.expect("opens");
     let romeo = account(&store, "romeo@montague.example").await;
 
     database.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;

@@ -201,7 +201,8 @@ fn server_config(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, TlsError> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots, crypto_provider()).build().map_err(unusable_error)?;
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots, crypto_provider()).build().map_err(unusable_error)?;
     let mut config = ServerConfig::builder_with_provider(crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(unusable_error)?

@@ -101,7 +101,14 @@ enum State {
     /// PLAIN: the only message has been sent.
     Plain,
     /// SCRAM: waits for the server's salt and iteration count.
-    AwaitingServerFirst { hash: Hash, binding: Vec<u8>, client_first_bare: String, nonce: String, offered: String, password: Secret },
+    AwaitingServerFirst {
+        hash: Hash,
+        binding: Vec<u8>,
+        client_first_bare: String,
+        nonce: String,
+        offered: String,
+        password: Secret,
+    },
     /// SCRAM: waits for the server's signature.
     AwaitingServerFinal { hash: Hash, salted_password: Secret, auth_message: Vec<u8> },
     /// SCRAM: the server's signature arrived in a separate challenge and is valid.
@@ -236,7 +243,12 @@ impl<'m> ServerFirst<'m> {
 }
 
 /// Checks `server-final-message`.
-fn verify_server_final(hash: Hash, salted_password: &Secret, auth_message: &[u8], message: &[u8]) -> Result<(), ClientError> {
+fn verify_server_final(
+    hash: Hash,
+    salted_password: &Secret,
+    auth_message: &[u8],
+    message: &[u8],
+) -> Result<(), ClientError> {
     let mut rest = std::str::from_utf8(message).map_err(|_| ClientError::NotAuthentic)?;
     let signature = take_attribute(&mut rest, 'v').and_then(|text| decode_base64(text).ok());
     match signature {

@@ -187,7 +187,12 @@ impl Exchange {
         }
         let account = self.resolve_account(&name, authzid.as_deref())?;
         let question = Question::Salt { account: account.clone(), hash };
-        self.state = State::AwaitingSalt(ClientFirst { account, binding, client_first_bare: client_first_bare.into(), nonce: nonce.into() });
+        self.state = State::AwaitingSalt(ClientFirst {
+            account,
+            binding,
+            client_first_bare: client_first_bare.into(),
+            nonce: nonce.into(),
+        });
         Ok(Step::Ask(question))
     }
 
@@ -213,7 +218,8 @@ impl Exchange {
             return Err(malformed("the proof has a wrong length"));
         }
         let auth_message =
-            format!("{},{},{without_proof}", sent_challenge.first.client_first_bare, sent_challenge.challenge).into_bytes();
+            format!("{},{},{without_proof}", sent_challenge.first.client_first_bare, sent_challenge.challenge)
+                .into_bytes();
         let account = sent_challenge.first.account;
         self.state = State::CheckingProof { account: account.clone() };
         Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))

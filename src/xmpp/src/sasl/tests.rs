@@ -68,7 +68,12 @@ fn choose_mechanism(client_bindings: &ChannelBindings, server: &Context) -> Choi
 }
 
 /// Runs both sides to the end.
-fn run_exchange(choice: &Choice, credentials: &Credentials, client_bindings: &ChannelBindings, context: Context) -> Outcome {
+fn run_exchange(
+    choice: &Choice,
+    credentials: &Credentials,
+    client_bindings: &ChannelBindings,
+    context: Context,
+) -> Outcome {
     run_with_cached_password(None, choice, credentials, client_bindings, context)
 }
 
@@ -145,7 +150,8 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
         for bindings in [both_bindings(), exporter.clone(), end_point.clone()] {
             let server = context_offering(mechanism, bindings.clone());
             let choice = choose_mechanism(&bindings, &server);
-            let (account, authentic) = run_exchange(&choice, &juliet("r0m30myr0m30"), &bindings, server).expect("success");
+            let (account, authentic) =
+                run_exchange(&choice, &juliet("r0m30myr0m30"), &bindings, server).expect("success");
             assert_eq!((account.as_str(), authentic), ("juliet@im.example.com", Ok(())), "{mechanism:?} {bindings:?}");
         }
     }
@@ -154,8 +160,10 @@ fn client_and_server_agree_for_every_mechanism_and_binding() {
 #[test]
 fn scram_exchange_matches_rfc_6120_section_9_1() {
     let unbound = ChannelBindings::default();
-    let choice =
-        choose_mechanism(&unbound, &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()));
+    let choice = choose_mechanism(
+        &unbound,
+        &context_offering(Mechanism::Scram { hash: Hash::Sha1, plus: false }, unbound.clone()),
+    );
     let nonce = "oMsTAAwAAAAMAAAANP0TAAAAAABPU0AA".to_owned();
     let (mut client, response) = client::Exchange::start(&choice, &juliet("r0m30myr0m30"), &unbound, nonce);
     assert_eq!(encode_base64(&response), "biwsbj1qdWxpZXQscj1vTXNUQUF3QUFBQU1BQUFBTlAwVEFBQUFBQUJQVTBBQQ==");
@@ -178,7 +186,8 @@ fn wrong_password_and_unknown_account_get_the_same_failure() {
         for credentials in [wrong, unknown] {
             let server = context_offering(mechanism, both_bindings());
             let failure =
-                run_exchange(&choose_mechanism(&both_bindings(), &server), &credentials, &both_bindings(), server).expect_err("refused");
+                run_exchange(&choose_mechanism(&both_bindings(), &server), &credentials, &both_bindings(), server)
+                    .expect_err("refused");
             assert_eq!(failure, SaslFailure::new(SaslCondition::NotAuthorized));
         }
     }
@@ -189,7 +198,8 @@ fn scram_proof_with_wrong_channel_binding_is_refused() {
     // A man in the middle relays between two TLS connections, so each side sees different keying material.
     let client_bindings = ChannelBindings { tls_exporter: Some(vec![8; 32]), ..both_bindings() };
     let server = context_offering(SHA256_PLUS, both_bindings());
-    let failure = run_exchange(&choose_mechanism(&client_bindings, &server), &juliet("r0m30myr0m30"), &client_bindings, server);
+    let failure =
+        run_exchange(&choose_mechanism(&client_bindings, &server), &juliet("r0m30myr0m30"), &client_bindings, server);
     assert_eq!(failure, Err(SaslCondition::NotAuthorized.into()));
 }
 
@@ -335,7 +345,10 @@ fn auth_without_initial_response_gets_an_empty_challenge() {
 fn finished_exchange_rejects_further_input() {
     let mut server = server::Exchange::new(Mechanism::Plain, context(both_bindings()));
     assert_eq!(failure_condition(&server.respond(Some(b"nonsense"))), Some(SaslCondition::MalformedRequest));
-    assert_eq!(failure_condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))), Some(SaslCondition::MalformedRequest));
+    assert_eq!(
+        failure_condition(&server.respond(Some(b"\0juliet\0r0m30myr0m30"))),
+        Some(SaslCondition::MalformedRequest)
+    );
     let accepted = Answer::Accepted { server_signature: Vec::new() };
     assert_eq!(failure_condition(&server.answer(accepted)), Some(SaslCondition::TemporaryAuthFailure));
 }

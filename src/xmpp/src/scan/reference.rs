@@ -67,7 +67,8 @@ fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
 
 fn parse_character_code(digits: &[u8], radix: u32) -> Result<char, ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("a character reference without a number");
-    const ILLEGAL_CHARACTER: ScanError = ScanError::NotWellFormed("a reference to a character that is not allowed in XML");
+    const ILLEGAL_CHARACTER: ScanError =
+        ScanError::NotWellFormed("a reference to a character that is not allowed in XML");
     if digits.is_empty() {
         return Err(MALFORMED);
     }

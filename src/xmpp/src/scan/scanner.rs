@@ -126,8 +126,12 @@ impl Scanner {
             (Some(_), Stage::Open) => return Err(ScanError::BadFormat("character data outside of any stanza")),
             (Some(_), _) => return Err(ScanError::NotWellFormed("character data before the stream's header")),
         }
-        let mut state =
-            ItemState { limits: self.limits, walk: Walk::default(), element: None, end_tag_search: EndSearch::default() };
+        let mut state = ItemState {
+            limits: self.limits,
+            walk: Walk::default(),
+            element: None,
+            end_tag_search: EndSearch::default(),
+        };
         let limit = state.bytes_max();
         let view = &input[..input.len().min(limit)];
         let read = self.read(&mut state, view);
@@ -140,7 +144,11 @@ impl Scanner {
     }
 
     /// Continues a buffered item with more input.
-    fn resume_item(&mut self, mut buffered_item: Box<BufferedItem>, input: &mut &[u8]) -> Result<ReadOutcome, ScanError> {
+    fn resume_item(
+        &mut self,
+        mut buffered_item: Box<BufferedItem>,
+        input: &mut &[u8],
+    ) -> Result<ReadOutcome, ScanError> {
         let BufferedItem { state, bytes } = &mut *buffered_item;
         let buffered_len = bytes.len();
         let limit = state.bytes_max();

@@ -118,7 +118,8 @@ impl Stream {
         let declared: usize =
             stream.other_prefixes.iter().map(|(prefix, namespace)| prefix.len() + namespace.len()).sum();
         // The scanner tracks the header prefixes that a stanza uses in a 64-bit mask.
-        if stream.prefixes().len() > 64 || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_HEADER_BYTES_MAX
+        if stream.prefixes().len() > 64
+            || declared + header.lang.as_ref().map_or(0, String::len) > INHERITED_HEADER_BYTES_MAX
         {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }

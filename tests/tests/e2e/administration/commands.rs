@@ -35,8 +35,9 @@ async fn check_account_commands(api: &Api, access: &Access) {
     }
     assert_eq!(api.request("POST /users", json!({ "account": ROMEO, "password": "x" })).await.0, 409);
     let first = api.get("/users?search=P&limit=2").await;
-    let rest =
-        api.get_field_values(&format!("/users?search=P&cursor={}", first["next"].as_str().expect("a cursor")), "account").await;
+    let rest = api
+        .get_field_values(&format!("/users?search=P&cursor={}", first["next"].as_str().expect("a cursor")), "account")
+        .await;
     assert_eq!(rest, [format!("prince@{DOMAIN}")]);
     let paris = format!("/users/paris@{DOMAIN}");
     assert_eq!(api.get(&format!("{paris}/profile")).await["name"], "paris");
@@ -112,7 +113,8 @@ async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
     romeo.ping().await;
     let trace = api.get_field_values(&format!("/users/{ROMEO}/trace"), "stanza").await.concat();
     assert!(trace.contains("<body>…</body>") && !trace.contains("East"), "{trace}");
-    let search = async |query: &str| api.get_field_values(&format!("/archive?reason=a+complaint&{query}"), "body").await;
+    let search =
+        async |query: &str| api.get_field_values(&format!("/archive?reason=a+complaint&{query}"), "body").await;
     assert_eq!(
         search(&format!("account={ROMEO}&with={JULIET}&text=sun")).await,
         ["Arise, fair SUN: light", "and Juliet is the sun"]

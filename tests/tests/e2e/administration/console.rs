@@ -46,7 +46,8 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
             let policy = header(&response, "content-security-policy");
             assert!(policy.contains("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
         }
-        let set_cookie = header(&send(login_request(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
+        let set_cookie =
+            header(&send(login_request(&url, PASSWORD).header("host", "admin.example")).await, "set-cookie");
         assert!(
             ["HttpOnly", "SameSite=Strict", "Secure"].iter().all(|attribute| set_cookie.contains(attribute)),
             "{set_cookie}"
@@ -87,9 +88,14 @@ fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
             ("repeated", PASSWORD),
         ];
         let cookie = header(&send(form_request(&format!("{}/setup", urls[1]), &fields)).await, "set-cookie");
-        assert_eq!(send(form_request(&format!("{}/setup", urls[0]), &fields)).await.status(), 401, "the link works once");
-        let status =
-            async |url: &str| send(http_client().get(format!("{url}/cluster")).header("cookie", &cookie)).await.status();
+        assert_eq!(
+            send(form_request(&format!("{}/setup", urls[0]), &fields)).await.status(),
+            401,
+            "the link works once"
+        );
+        let status = async |url: &str| {
+            send(http_client().get(format!("{url}/cluster")).header("cookie", &cookie)).await.status()
+        };
         assert_eq!(status(&urls[2]).await, 200);
         for attempt in 0..10 {
             assert_eq!(send(login_request(&urls[attempt % 3], "wrong")).await.status(), 401);

@@ -105,7 +105,8 @@ fn password_api_secret_and_sso_attempts_are_throttled_per_network() {
 #[test]
 fn one_address_cannot_take_all_connections() {
     run(async {
-        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['127.0.0.4']"))).await;
+        let server =
+            Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['127.0.0.4']"))).await;
         let address = console_address(&server.process);
         let mut open_connections = Vec::new();
         for number in 1..=65 {
@@ -133,7 +134,8 @@ fn one_address_cannot_take_all_connections() {
 #[test]
 fn pending_proxied_requests_count_against_the_clients_connection_limit() {
     run(async {
-        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.connections_per_address = 2"))).await;
+        let server =
+            Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.connections_per_address = 2"))).await;
         let (address, mut open_connections) = (console_address(&server.process), Vec::new());
         for (client, expected) in [("2001:db8::1", 100), ("2001:db8::2", 100), ("2001:db8::3", 429), ("192.0.2.7", 100)]
         {
@@ -164,7 +166,8 @@ fn connections_beyond_the_rate_are_closed() {
 #[test]
 fn a_banned_address_can_only_list_and_lift_bans() {
     run(async {
-        let server = Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['192.0.2.7']"))).await;
+        let server =
+            Single::start_with(&options(&format!("{TRUSTED_PROXY_SETTING}limits.exempt = ['192.0.2.7']"))).await;
         let (http, url) = (http_client(), console_url(&server.process));
         let api = Api::new(&server.process, &server.access, "operator").await;
         for address in ["2001:db8::1", "192.0.2.7", "127.0.0.2", "127.0.0.1"] {

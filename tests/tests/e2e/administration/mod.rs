@@ -49,7 +49,11 @@ impl Api {
     async fn new(process: &Process, access: &Access, grant: &str) -> Self {
         let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
         let issued: Value = serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON");
-        Self { url: console_url(process), token: issued["token"].as_str().expect("a token").into(), http: http_client() }
+        Self {
+            url: console_url(process),
+            token: issued["token"].as_str().expect("a token").into(),
+            http: http_client(),
+        }
     }
 
     /// Sends a request and returns its status and JSON body. `route` is a method and a path, such as `GET /users`.

@@ -106,7 +106,10 @@ async fn check_lists(api: &Api) {
     }
     let names = async |path: String, field: &str| {
         Vec::from_iter(
-            api.get_field_values(&path, field).await.iter().map(|it| it.split('@').next().unwrap_or_default().to_owned()),
+            api.get_field_values(&path, field)
+                .await
+                .iter()
+                .map(|it| it.split('@').next().unwrap_or_default().to_owned()),
         )
     };
     for (path, field) in [

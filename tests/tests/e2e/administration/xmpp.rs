@@ -79,7 +79,11 @@ fn only_administrators_can_run_admin_commands() {
         execute_ad_hoc_command(&mut ann, "end-user-session", Some(&[(accounts, "romeo@vesta.example")])).await;
         romeo.receive_until_closed().await;
         execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await;
-        assert!(execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)])).await.contains("<item-not-found"));
+        assert!(
+            execute_ad_hoc_command(&mut ann, "delete-user", Some(&[(accounts, paris)]))
+                .await
+                .contains("<item-not-found")
+        );
         execute_ad_hoc_command(&mut ann, "shutdown", Some(&[("delay", "1")])).await;
         assert!(server.process.wait_for_exit().await.success());
     });

@@ -53,7 +53,8 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
         .await;
         ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
         wait_until_connected(&single.access).await;
-        let ([mut romeo], mut friar) = (online(&single.access, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
+        let ([mut romeo], mut friar) =
+            (online(&single.access, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
         romeo.join_room(ROOM, "romeo").await;
         friar.read_until("* romeo has joined").await;
         let from_friar = format!("from='{ROOM}/Friar'");

@@ -49,7 +49,12 @@ impl MatrixUser {
     }
 
     async fn events(&self) -> Vec<Value> {
-        serde_json::from_value(self.request_json(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await["chunk"].take()).expect("a list")
+        serde_json::from_value(
+            self.request_json(Method::GET, &format!("rooms/{}/messages?dir=b&limit=200", self.room), Value::Null).await
+                ["chunk"]
+                .take(),
+        )
+        .expect("a list")
     }
 
     /// Waits for an event whose JSON contains all these parts, and returns the newest such event.
@@ -91,7 +96,8 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         let python = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/plugins/install"), &["synapse"]).await;
         let arguments = ["-m", "synapse.app.homeserver", "-c", &write_file(path, "synapse.yaml", &config.to_string())];
         let mut synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
-        let mut juliet = MatrixUser { base_url: format!("http://{homeserver}"), token: String::new(), room: String::new() };
+        let mut juliet =
+            MatrixUser { base_url: format!("http://{homeserver}"), token: String::new(), room: String::new() };
         let account = juliet
             .request_json(
                 Method::POST,

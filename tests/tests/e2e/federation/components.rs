@@ -67,9 +67,11 @@ fn a_component_serves_its_own_domain_and_reconnects() {
         romeo.expect(&["id='early'", "<service-unavailable"]).await;
         assert!(new_component(listen, "wrong").run().await.unwrap_err().to_string().contains("not-authorized"));
 
-        let (link, task) =
-            start_component(with_echo_handler(new_component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"), "echo"))
-                .await;
+        let (link, task) = start_component(with_echo_handler(
+            new_component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"),
+            "echo",
+        ))
+        .await;
         romeo.chat(&format!("bot@{COMPONENT}"), "hello");
         romeo.expect(&[&format!("from='bot@{COMPONENT}'"), ">echo:hello<"]).await;
         for (to, namespace, expected) in [

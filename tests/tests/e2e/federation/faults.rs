@@ -11,7 +11,12 @@ use super::{FederatedDomain, TestCa, peer_status};
 
 const OUTAGE_DURATION: Duration = Duration::from_secs(60);
 
-async fn start_federated_cluster(site: &FederatedDomain, other: &FederatedDomain, ca: &TestCa, shares_cluster_permit: bool) -> Cluster {
+async fn start_federated_cluster(
+    site: &FederatedDomain,
+    other: &FederatedDomain,
+    ca: &TestCa,
+    shares_cluster_permit: bool,
+) -> Cluster {
     let mut options = Options {
         shares_cluster_permit,
         ..site.options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
@@ -28,8 +33,10 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     run(async {
         let ca = TestCa::new("CA");
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
-        let (mut verona, mut mantua) =
-            (start_federated_cluster(&verona, &mantua, &ca, false).await, start_federated_cluster(&mantua, &verona, &ca, true).await);
+        let (mut verona, mut mantua) = (
+            start_federated_cluster(&verona, &mantua, &ca, false).await,
+            start_federated_cluster(&mantua, &verona, &ca, true).await,
+        );
         exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1))
             .await;
 

@@ -28,7 +28,8 @@ pub fn xml(element: &Element) -> String {
 impl User {
     pub async fn online(config: Config) -> Self {
         let (bare, mut player) = (config.account.to_string(), Player::logged_in("user", config).await);
-        let ((outgoing_xml, mut outgoing), (incoming, inbox)) = (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
+        let ((outgoing_xml, mut outgoing), (incoming, inbox)) =
+            (mpsc::unbounded_channel::<String>(), mpsc::unbounded_channel());
         let (full, mut task) = (player.address().to_owned(), JoinSet::new());
         task.spawn(async move {
             loop {
@@ -49,7 +50,8 @@ impl User {
                 }
             }
         });
-        let mut user = Self { full_jid: full.clone(), bare_jid: bare, outgoing_xml, inbox, unmatched: Vec::new(), _task: task };
+        let mut user =
+            Self { full_jid: full.clone(), bare_jid: bare, outgoing_xml, inbox, unmatched: Vec::new(), _task: task };
         user.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{PEP_NODE}+notify<").as_bytes()));
         user.send(format!(
@@ -91,8 +93,9 @@ impl User {
     }
 
     async fn publish(&mut self, mood: &str) {
-        let publish =
-            format!("<publish node='{PEP_NODE}'><item id='now'><mood xmlns='{PEP_NODE}'>{mood}</mood></item></publish>");
+        let publish = format!(
+            "<publish node='{PEP_NODE}'><item id='now'><mood xmlns='{PEP_NODE}'>{mood}</mood></item></publish>"
+        );
         let answer = self.send_iq("type='set'", &format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB)).await;
         assert!(answer.contains("type='result'"), "{answer}");
     }

@@ -63,7 +63,8 @@ pub async fn check(romeo: &User, juliet: &User) {
         transfer(romeo, juliet, &[], options(protocol, false), &plain).await;
         Box::pin(check_failures(romeo, juliet, &options(protocol, false))).await;
     }
-    let (url, mut downloaded) = (romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
+    let (url, mut downloaded) =
+        (romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
     juliet.download(&url, 150_001, &mut downloaded, &plain).await.expect("the download");
     assert!(downloaded == bytes && juliet.download(&url, 150_000, Vec::new(), &plain).await.is_err());
 }
@@ -100,7 +101,9 @@ fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
         let online = || User::online(single.access.client(&format!("romeo@{DOMAIN}"), 0));
         let (phone, laptop) = (online().await, online().await);
         assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
-        assert!(transfer(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await);
+        assert!(
+            transfer(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await
+        );
     }));
 }
 
@@ -132,7 +135,14 @@ fn the_proxy_works_across_connection_managers() {
         let (phone, laptop) = (online(0).await, online(1).await);
         for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
             assert!(
-                !transfer(&phone, &laptop, &generate_file_content(5_000_000), options(protocol, false), &Options::default()).await
+                !transfer(
+                    &phone,
+                    &laptop,
+                    &generate_file_content(5_000_000),
+                    options(protocol, false),
+                    &Options::default()
+                )
+                .await
             );
         }
         let activate = Element::new(bytestreams::NAMESPACE, "activate").with_text(laptop.jid.as_str());

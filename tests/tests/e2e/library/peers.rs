@@ -7,7 +7,7 @@ use vesta_tests::deployment::{DOMAIN, PASSWORD};
 use vesta_tests::process::{Process, ProcessOptions, run_program};
 use vesta_tests::{run, within};
 
-use super::files::{generate_file_content, outgoing_file, options};
+use super::files::{generate_file_content, options, outgoing_file};
 use super::next;
 use super::server::Server;
 

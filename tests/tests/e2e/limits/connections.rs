@@ -43,8 +43,10 @@ async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
 /// Uploads a file of `size` bytes, and returns its download path.
 async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
     let [put, get] = request_slot(player, size).await;
-    let response =
-        connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), size, &"x".repeat(size))).await.read_until("\r\n").await;
+    let response = connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), size, &"x".repeat(size)))
+        .await
+        .read_until("\r\n")
+        .await;
     assert!(response.contains("201"), "{response}");
     get
 }
@@ -59,14 +61,21 @@ pub async fn exceed_limit(
     let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {
-        connect_and_send(1, web, &format_http_request("POST /http-bind", body.len(), &body)).await.read_until("</body>").await
+        connect_and_send(1, web, &format_http_request("POST /http-bind", body.len(), &body))
+            .await
+            .read_until("</body>")
+            .await
     };
     Some(match limit_name {
         "`limits.stanza_before_login`" => {
-            connect_and_send(1, xmpp, &format!("{}<starttls xmlns='{}'>{}", stream_header(DOMAIN), ns::TLS, "x".repeat(10_000)))
-                .await
-                .read_until("</stream:stream>")
-                .await
+            connect_and_send(
+                1,
+                xmpp,
+                &format!("{}<starttls xmlns='{}'>{}", stream_header(DOMAIN), ns::TLS, "x".repeat(10_000)),
+            )
+            .await
+            .read_until("</stream:stream>")
+            .await
         }
         "a stream header's prefixes and language" => {
             let header = stream_header(DOMAIN)
@@ -90,7 +99,10 @@ pub async fn exceed_limit(
         }
         "incomplete BOSH requests" => {
             for _ in 0..100 {
-                stalled.push(connect_and_send(3, web, &format_http_request("POST /http-bind", 270_000, &"x".repeat(14_000))).await);
+                stalled.push(
+                    connect_and_send(3, web, &format_http_request("POST /http-bind", 270_000, &"x".repeat(14_000)))
+                        .await,
+                );
             }
             let refusal = first_response(&mut stalled).await;
             assert!(post(format!("{create}/>")).await.contains(" sid="));
@@ -100,15 +112,19 @@ pub async fn exceed_limit(
             let mut player = new_user(server, name).await;
             for _ in 0..33 {
                 let [put, _] = request_slot(&mut player, 1_000_000).await;
-                stalled.push(connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), 1_000_000, "x")).await);
+                stalled
+                    .push(connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), 1_000_000, "x")).await);
             }
             let refusal = first_response(&mut stalled).await;
             upload(&mut new_user(server, "uploader").await, web, 1_000_000).await;
             refusal
         }
         "downloads in progress" => {
-            let get =
-                format_http_request(&format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await), 0, "");
+            let get = format_http_request(
+                &format!("GET {}", upload(&mut new_user(server, name).await, web, 20_000_000).await),
+                0,
+                "",
+            );
             let mut last = String::new();
             for _ in 0..129 {
                 assert!(stalled.is_empty() || last.contains("200"), "{last}");

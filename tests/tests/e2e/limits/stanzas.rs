@@ -240,7 +240,10 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
             ns::PUBSUB
         );
         let item = format!("<item id='{id}'><p xmlns='p'>{payload}</p></item>");
-        pubsub_iq(&service, format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"))
+        pubsub_iq(
+            &service,
+            format!("<publish node='{name}'>{item}</publish><publish-options>{options}</publish-options>"),
+        )
     };
     let stanzas = match limit_name.rsplit('.').next().unwrap_or_default() {
         "nodes_per_account" => repeat_with_index(3, |at| create(&format!("{name}-{at}"))),

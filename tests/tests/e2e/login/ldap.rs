@@ -140,7 +140,8 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
             group_ldif("Admins", ["uid=ann", "uid=ben"]),
         ];
         let slapd =
-            Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person_ldif).concat() + &groups.concat())).await;
+            Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person_ldif).concat() + &groups.concat()))
+                .await;
         let extra_settings = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
         let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], extra_settings)).await;
         let access = &cluster.access;

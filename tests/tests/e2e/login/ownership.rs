@@ -49,7 +49,9 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         // Ben never logs in through LDAP. The LDAP entry `bot` is created after the internal account of that name.
         for entry in [person_ldif("bot"), admins] {
             let (dn, attributes) = entry.trim_start_matches("dn: ").split_once('\n').unwrap();
-            slapd.modify_entry(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end())).await;
+            slapd
+                .modify_entry(dn.split(',').next().unwrap(), &format!("changetype: add\n{}", attributes.trim_end()))
+                .await;
         }
         let problems = ctl_json(access, &format!("ldap sync {DOMAIN}")).await["problems"].to_string();
         assert!(problems.contains("set-provider boss@") && problems.contains("set-provider bot@"), "{problems}");

@@ -38,8 +38,8 @@ pub(super) fn user_with_certificate(access: &Access, name: &str, ca: &Ca, addres
     };
     let issued = ca.issue("ann@vesta.example", addresses.iter().map(name_of).collect());
     let key = PrivateKeyDer::try_from(issued.key.serialize_der()).expect("a key");
-    let tls =
-        client_tls_config(access, &rustls::version::TLS13, true).with_client_auth_cert(vec![issued.certificate.der().clone()], key);
+    let tls = client_tls_config(access, &rustls::version::TLS13, true)
+        .with_client_auth_cert(vec![issued.certificate.der().clone()], key);
     user_config(access, name, "").with_client_certificate(Arc::new(tls.expect("a certificate that fits its key")))
 }
 
@@ -129,10 +129,11 @@ fn weak_passwords_and_weak_connections_are_refused_with_the_reason() {
         for (version, reason) in
             [(&rustls::version::TLS12, "requires TLS 1.3"), (&rustls::version::TLS13, "X25519MLKEM768")]
         {
-            let refusal = login_outcome(
-                &ann.clone().with_trust(Trust::Custom(Arc::new(client_tls_config(access, version, false).with_no_client_auth()))),
-            )
-            .await;
+            let refusal =
+                login_outcome(&ann.clone().with_trust(Trust::Custom(Arc::new(
+                    client_tls_config(access, version, false).with_no_client_auth(),
+                ))))
+                .await;
             assert!(refusal.contains(reason), "{refusal}");
         }
     });
@@ -147,7 +148,9 @@ async fn assert_reaches_no_other_server_indirectly(guest: &mut Player, host: &st
     guest.send(&format!("<presence to='{room}/guest'><x xmlns='{MUC_NS}'/></presence>")).await;
     guest.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
     guest
-        .send(&format!("<message to='{room}' id='invite'><x xmlns='{MUC_NS}#user'><invite to='{remote}'/></x></message>"))
+        .send(&format!(
+            "<message to='{room}' id='invite'><x xmlns='{MUC_NS}#user'><invite to='{remote}'/></x></message>"
+        ))
         .await;
     assert!(
         to_xml(&guest.wait_for("the refusal", |it| it.attribute("id") == Some("invite")).await)

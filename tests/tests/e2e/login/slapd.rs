@@ -26,7 +26,8 @@ pub fn person_ldif(name: &str) -> String {
 
 /// The LDIF entry of a group. `members` are RDNs, such as `uid=ann`.
 pub fn group_ldif<S: AsRef<str>>(name: &str, members: impl IntoIterator<Item = S>) -> String {
-    let members: String = members.into_iter().map(|member| format!("member: {},{BASE_DN}\n", member.as_ref())).collect();
+    let members: String =
+        members.into_iter().map(|member| format!("member: {},{BASE_DN}\n", member.as_ref())).collect();
     format!("dn: cn={name},{BASE_DN}\nobjectClass: groupOfNames\ncn: {name}\n{members}\n")
 }
 

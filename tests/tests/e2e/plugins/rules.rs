@@ -83,7 +83,10 @@ fn rule_between_two_users_also_applies_through_a_room() {
         ctl(&single.access, &format!("room create {room} --owner {}", romeo.bare_jid)).await;
         ctl(
             &single.access,
-            &format!("rule add feud reject --senders {} --recipients {} --text Peace!", tybalt.bare_jid, romeo.bare_jid),
+            &format!(
+                "rule add feud reject --senders {} --recipients {} --text Peace!",
+                tybalt.bare_jid, romeo.bare_jid
+            ),
         )
         .await;
         for (user, nick) in [(&mut romeo, "R"), (&mut tybalt, "T")] {
@@ -92,7 +95,8 @@ fn rule_between_two_users_also_applies_through_a_room() {
         }
         tybalt.chat(&format!("{room}/R"), "villain");
         tybalt.expect(&["Peace!", "villain"]).await;
-        let invitation = format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare_jid);
+        let invitation =
+            format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare_jid);
         tybalt.send(format!("<message to='{room}'>{invitation}</message>"));
         tybalt.expect(&["Peace!", "<invite"]).await;
         romeo.chat(&format!("{room}/T"), "cousin");

@@ -39,8 +39,11 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
         let arguments =
             format!("-dns01={dns} -management={dns_management} -defaultIPv6= -http01= -https01= -tlsalpn01=");
         let _dns = start_pebble_program("pebble-challtestsrv", &arguments, directory);
-        let mut pebble =
-            start_pebble_program("pebble", &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()), directory);
+        let mut pebble = start_pebble_program(
+            "pebble",
+            &format!("-config {}/pebble.json -dnsserver {dns}", directory.display()),
+            directory,
+        );
         pebble.wait_for_log("ACME directory available").await;
 
         let settings = format!(
@@ -62,7 +65,8 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
         };
         let check = async {
             let trust = reqwest::Certificate::from_der(&pebble_certificate.der).unwrap();
-            let root = https_client(trust, "unused", management).get(format!("https://{management}/roots/0")).send().await;
+            let root =
+                https_client(trust, "unused", management).get(format!("https://{management}/roots/0")).send().await;
             let root = reqwest::Certificate::from_pem(&root.unwrap().bytes().await.unwrap()).unwrap();
             for manager in &mut cluster.managers {
                 let https = listener_address(&mut manager.process, "https").await;

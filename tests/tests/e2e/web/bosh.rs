@@ -6,7 +6,7 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Single};
 use vesta_tests::run;
 use vesta_xmpp::{Element, ns};
 
-use super::{plain_auth_xml, body_text, chat_xml, http_client, listener_address, online, options};
+use super::{body_text, chat_xml, http_client, listener_address, online, options, plain_auth_xml};
 
 /// A client behind a round-robin load balancer.
 struct Client {
@@ -16,7 +16,8 @@ struct Client {
 }
 
 async fn post(manager: SocketAddr, request: String) -> Element {
-    let response = http_client().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
+    let response =
+        http_client().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
     assert_eq!(response.status(), 200);
     Element::parse(&response.bytes().await.expect("a body")).expect("an XML document")
 }

@@ -28,7 +28,10 @@ async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &s
         let url = response.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url")?;
         url.strip_prefix(PUBLIC_URL).map(str::to_owned)
     };
-    path("put").zip(path("get")).map(|(put_path, get_path)| Slot { put_path, get_path }).unwrap_or_else(|| panic!("{response:?}"))
+    path("put")
+        .zip(path("get"))
+        .map(|(put_path, get_path)| Slot { put_path, get_path })
+        .unwrap_or_else(|| panic!("{response:?}"))
 }
 
 async fn put(manager: SocketAddr, path: &str, bytes: &[u8]) -> u16 {
@@ -133,7 +136,10 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
         let mut uploads = Vec::new();
         for _ in 0..24 {
             uploads.push(
-                client.put(url(&request_slot(&mut romeo, "f", FILE_BYTES, "a/b").await.put_path)).body(vec![7; FILE_BYTES]).send(),
+                client
+                    .put(url(&request_slot(&mut romeo, "f", FILE_BYTES, "a/b").await.put_path))
+                    .body(vec![7; FILE_BYTES])
+                    .send(),
             );
         }
         for response in futures_util::future::join_all(uploads).await {
@@ -163,7 +169,10 @@ fn memory_does_not_grow_with_the_size_of_a_file() {
             received += chunk.len();
         }
         assert_eq!(received, FILE_BYTES);
-        assert!(peak < before + FILE_BYTES as u64 / 2, "the file was buffered: {before} bytes before, {peak} at the peak");
+        assert!(
+            peak < before + FILE_BYTES as u64 / 2,
+            "the file was buffered: {before} bytes before, {peak} at the peak"
+        );
     });
 }
 
@@ -200,8 +209,10 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
         &directory.join("log"),
         &ProcessOptions::default(),
     );
-    until("the bucket", async || http_client().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok())
-        .await;
+    until("the bucket", async || {
+        http_client().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok()
+    })
+    .await;
     (process, s3)
 }
 

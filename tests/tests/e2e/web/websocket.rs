@@ -13,7 +13,7 @@ use vesta_tests::player::stream_header;
 use vesta_tests::{run, within};
 use vesta_xmpp::Element;
 
-use super::{plain_auth_xml, body_text, chat_xml, listener_address, next_element, online, options, connect_websocket};
+use super::{body_text, chat_xml, connect_websocket, listener_address, next_element, online, options, plain_auth_xml};
 
 const OPEN_FRAME: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 

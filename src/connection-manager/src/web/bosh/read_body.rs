@@ -33,7 +33,8 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
         limits.stanza_bytes_after_auth + WRAPPER_BYTES_AFTER_LOGIN,
     );
-    let over_quota_error = |scope| Refusal::Http(web.over_quota_error(format!("Too many incomplete requests from this {scope}.")));
+    let over_quota_error =
+        |scope| Refusal::Http(web.over_quota_error(format!("Too many incomplete requests from this {scope}.")));
     let length = body.size_hint().exact();
     if length.is_some_and(|length| length > post_login_max as u64) {
         return Err(Refusal::Terminal(Condition::PolicyViolation));

@@ -200,7 +200,9 @@ impl Session {
         let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
         // §9.2: without the attribute, the client has all responses.
         self.last_acked_rid = self.last_acked_rid.map(|_| body.number("ack").unwrap_or(last_sent));
-        let missing = self.last_acked_rid.and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
+        let missing = self
+            .last_acked_rid
+            .and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
         let report = missing
             .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
         self.next_rid += 1;
@@ -279,7 +281,13 @@ impl Session {
         let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
         let Request { rid, reply, attempts } = request;
         let payload = body::payload_of(&response, payload.len());
-        self.sent_responses.push_back(SentResponse { rid, response: response.clone(), payload, attempts, sent_at: now });
+        self.sent_responses.push_back(SentResponse {
+            rid,
+            response: response.clone(),
+            payload,
+            attempts,
+            sent_at: now,
+        });
         self.prune_responses();
         self.last_response_at = now;
         send(reply, response);
@@ -290,7 +298,10 @@ impl Session {
         while self.sent_responses.len() > REQUESTS_MAX {
             let bytes: usize = self.sent_responses.iter().map(|sent| sent.response.len()).sum();
             let is_unacked = self.last_acked_rid.is_some_and(|acked| self.sent_responses[0].rid > acked);
-            if is_unacked && self.sent_responses.len() <= UNACKED_RESPONSES_AND_BYTES_MAX.0 && bytes <= UNACKED_RESPONSES_AND_BYTES_MAX.1 {
+            if is_unacked
+                && self.sent_responses.len() <= UNACKED_RESPONSES_AND_BYTES_MAX.0
+                && bytes <= UNACKED_RESPONSES_AND_BYTES_MAX.1
+            {
                 break;
             }
             self.sent_responses.pop_front();

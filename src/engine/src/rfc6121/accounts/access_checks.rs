@@ -28,7 +28,12 @@ impl Context<'_> {
 
     /// Caches the credential generation of a login that was just accepted, so that the login's response and the later bind need no query.
     pub(super) fn cache_accepted_login(&self, generation: Generation) {
-        self.logins.record_accepted_login(self.logins.change_count(), self.ports.fence(), &self.account.jid, generation);
+        self.logins.record_accepted_login(
+            self.logins.change_count(),
+            self.ports.fence(),
+            &self.account.jid,
+            generation,
+        );
     }
 
     /// Drops the cached access and login data. Call it whenever the account's access may have changed.

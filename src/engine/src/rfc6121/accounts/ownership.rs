@@ -108,7 +108,8 @@ pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provid
         Some(link) => Change::DataPut { key: identity_key(provider), value: link.clone() },
         None => empty_link_change(context, provider),
     };
-    transfer_ownership(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into())).await?;
+    transfer_ownership(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into()))
+        .await?;
     tracing::info!(account = %context.account.jid, provider, "a provider took over an account and revoked its earlier credentials");
     context.count("login", "account_taken_over", 1);
     Ok(())
@@ -124,6 +125,7 @@ pub(crate) async fn set_owner(
         Some(password) => lifecycle::derive_credentials(context, password).await?,
         None => Credentials { verifiers: BTreeMap::new() },
     };
-    let (access, link) = (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link_change(context, provider));
+    let (access, link) =
+        (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link_change(context, provider));
     transfer_ownership(context, &access, link, credentials, None).await
 }

@@ -46,7 +46,8 @@ pub(crate) async fn provision(
     identity: &Identity,
     lookup: Option<&Lookup>,
 ) -> Result<Result<(), Refusal>, AccountError> {
-    let (access, provider, new_link) = (context.reload_access().await?, &identity.provider, identity.to_stored_element());
+    let (access, provider, new_link) =
+        (context.reload_access().await?, &identity.provider, identity.to_stored_element());
     if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
         return Ok(Err(Refusal::Disabled));
     }

@@ -64,7 +64,9 @@ impl PersonalData for RoomPersonalData {
         let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
         let Some(from) = from else { return Ok(false) };
         let room = call.database().data(&from.to_bare(), ROOM_KEY).await?;
-        Ok(room.and_then(|room| occupant_id_from_record(&room, account)).is_some_and(|id| is_from_occupant(message, &id)))
+        Ok(room
+            .and_then(|room| occupant_id_from_record(&room, account))
+            .is_some_and(|id| is_from_occupant(message, &id)))
     }
 }
 

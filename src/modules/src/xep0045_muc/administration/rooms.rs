@@ -90,7 +90,13 @@ fn parse_room_row(stored: AccountValue) -> RoomRow {
 
 async fn read_room_rows(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
     let end = char::MAX.to_string();
-    Ok(call.database().values_in_domain(service, ROOM_KEY, start..&end, limit).await?.into_iter().map(parse_room_row).collect())
+    Ok(call
+        .database()
+        .values_in_domain(service, ROOM_KEY, start..&end, limit)
+        .await?
+        .into_iter()
+        .map(parse_room_row)
+        .collect())
 }
 
 /// Lists rooms. A search or a non-default sort order has to scan all rooms.
@@ -100,7 +106,8 @@ async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Pa
     if listing.search.is_none() && listing.has_default_order() {
         for service in &services {
             rows.extend(
-                read_room_rows(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit()).await?,
+                read_room_rows(&call, service.as_str(), listing.paging.start_key(), listing.paging.fetch_limit())
+                    .await?,
             );
             total += call.database().data_count(service.as_str(), ROOM_KEY).await?;
         }

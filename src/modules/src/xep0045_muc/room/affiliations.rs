@@ -85,7 +85,8 @@ impl Room {
         let may_read = match list {
             Affiliation::Outcast => false,
             Affiliation::Member => {
-                (is_non_anonymous && is_member) || role.is_some_and(|role| self.config.member_list_roles.contains(&role))
+                (is_non_anonymous && is_member)
+                    || role.is_some_and(|role| self.config.member_list_roles.contains(&role))
             }
             Affiliation::Owner | Affiliation::Admin => is_non_anonymous && (is_member || role.is_some()),
             Affiliation::None => return Err(Condition::BadRequest.into()),

@@ -325,7 +325,8 @@ mod tests {
     /// An owner who disables logging and omits the archiving field wants no messages stored.
     #[test]
     fn archiving_follows_logging_when_its_field_is_omitted() {
-        let is_archived = |fields: &[_]| RoomConfig::default().with_form(&submitted_form(fields)).map(|it| it.is_archived);
+        let is_archived =
+            |fields: &[_]| RoomConfig::default().with_form(&submitted_form(fields)).map(|it| it.is_archived);
         assert_eq!(is_archived(&[("enablelogging", "0")]), Ok(false));
         assert_eq!(is_archived(&[("enablelogging", "0"), ("enablearchiving", "1")]), Ok(true));
         assert_eq!(is_archived(&[("roomname", "A Dark Cave")]), Ok(true));

@@ -54,7 +54,9 @@ pub(crate) use config::RoomConfig;
 use hats::Hat;
 pub(super) use history::HISTORY_MAX;
 use history::History;
-pub(super) use moderation::{FASTENING_NAMESPACE, LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE, find_corrections};
+pub(super) use moderation::{
+    FASTENING_NAMESPACE, LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE, find_corrections,
+};
 pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;

@@ -51,7 +51,9 @@ impl Room {
         let moderator = moderator.ok_or(Condition::Forbidden)?;
         let (moderate, retraction) = match (request.namespace(), request.name()) {
             (ns::MODERATION, "moderate") => (Some(request), ns::RETRACTION),
-            (FASTENING_NAMESPACE, "apply-to") => (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_RETRACTION_NAMESPACE),
+            (FASTENING_NAMESPACE, "apply-to") => {
+                (request.child(LEGACY_MODERATION_NAMESPACE, "moderate"), LEGACY_RETRACTION_NAMESPACE)
+            }
             _ => (None, ""),
         };
         let moderate = moderate.filter(|it| it.child(retraction, "retract").is_some()).ok_or(Condition::BadRequest)?;
@@ -69,8 +71,11 @@ impl Room {
     /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
         let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
-        let legacy_form =
-            || element.child(FASTENING_NAMESPACE, "apply-to").filter(|it| it.child(LEGACY_RETRACTION_NAMESPACE, "retract").is_some());
+        let legacy_form = || {
+            element
+                .child(FASTENING_NAMESPACE, "apply-to")
+                .filter(|it| it.child(LEGACY_RETRACTION_NAMESPACE, "retract").is_some())
+        };
         let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
         let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
         // Up to version 0.3, XEP-0424 names the message by its origin id.
@@ -147,14 +152,16 @@ impl Retraction {
         let stamp = DateTime::from_unix_ms(now.0).to_string();
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
-        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
+        let legacy_form =
+            self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
         Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(legacy_form))
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
     fn legacy_moderated(&self, action: Element) -> Option<Element> {
         let moderated = self.moderated.as_ref()?;
-        let reason = self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION_NAMESPACE, "reason").with_text(reason));
+        let reason =
+            self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION_NAMESPACE, "reason").with_text(reason));
         Some(moderated.clone().with_namespace(LEGACY_MODERATION_NAMESPACE).with_child(action).with_children(reason))
     }
 

@@ -180,7 +180,8 @@ impl Room {
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
         let account = session.bare_str();
         let moving_sessions = self.occupant(session).map_or(0, |it| it.sessions.len());
-        let is_taken = |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving_sessions > SESSIONS_PER_NICK_MAX;
+        let is_taken =
+            |it: &Occupant| it.jid.as_str() != account || it.sessions.len() + moving_sessions > SESSIONS_PER_NICK_MAX;
         if self.occupant_by_nick(nick).is_some_and(is_taken) || self.is_reserved_by_other(nick, account) {
             return Err(Condition::Conflict.into());
         }

@@ -116,7 +116,8 @@ impl Room {
             .map(|it| avatar_hashes(&it))
             .unwrap_or_default();
         for (name, value) in data {
-            if let Some(person) = name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
+            if let Some(person) =
+                name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
             {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
             }

@@ -33,10 +33,15 @@ fn presence_with_hats(hats: &str) -> String {
 fn owner_creates_and_assigns_a_hat() {
     let world = world();
     let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    send_hat_command(&crone, "create", &[("hats#title", "Teacher"), ("hats#uri", TEACHER_HAT_URI), ("hats#hue", "327.2")]);
+    send_hat_command(
+        &crone,
+        "create",
+        &[("hats#title", "Teacher"), ("hats#uri", TEACHER_HAT_URI), ("hats#hue", "327.2")],
+    );
     crone.receives(&completed_result("create"));
     send_hat_command(&crone, "assign", &[("hats#jid", "hag66@example.com"), ("hat", TEACHER_HAT_URI)]);
-    let hats = format!("<hats xmlns='urn:xmpp:hats:0'><hat uri='{TEACHER_HAT_URI}' title='Teacher' hue='327.2'/></hats>");
+    let hats =
+        format!("<hats xmlns='urn:xmpp:hats:0'><hat uri='{TEACHER_HAT_URI}' title='Teacher' hue='327.2'/></hats>");
     crone.receives(&presence_with_hats(&hats));
     crone.receives(&completed_result("assign"));
     world.forget_received();

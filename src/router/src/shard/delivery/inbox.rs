@@ -36,7 +36,12 @@ pub struct Inbox {
 impl Inbox {
     /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
     pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
-        Self { received_up_to: accepted.0, accepted_up_to: accepted.0, last_inherited_sequence: sent.0, ..Self::default() }
+        Self {
+            received_up_to: accepted.0,
+            accepted_up_to: accepted.0,
+            last_inherited_sequence: sent.0,
+            ..Self::default()
+        }
     }
 
     pub fn register(&mut self, sequence: Sequence) -> Arrival {
@@ -65,7 +70,9 @@ impl Inbox {
         if self.is_settled() {
             self.frames = VecDeque::new();
         } else {
-            self.frames.drain(..self.frames.len().saturating_sub(self.received_up_to.saturating_sub(self.accepted_up_to) as usize));
+            self.frames.drain(
+                ..self.frames.len().saturating_sub(self.received_up_to.saturating_sub(self.accepted_up_to) as usize),
+            );
         }
         Some(accepted)
     }
@@ -82,8 +89,12 @@ impl Inbox {
         if let Err(at) = self.finished_out_of_order.binary_search(&sequence.0) {
             self.finished_out_of_order.insert(at, sequence.0);
         }
-        let prefix_length =
-            self.finished_out_of_order.iter().zip(self.accepted_up_to + 1..).take_while(|(done, next)| **done == *next).count();
+        let prefix_length = self
+            .finished_out_of_order
+            .iter()
+            .zip(self.accepted_up_to + 1..)
+            .take_while(|(done, next)| **done == *next)
+            .count();
         if prefix_length == 0 {
             return None;
         }

@@ -47,7 +47,9 @@ impl Delivery {
         self.read(key, |mailbox| {
             mailbox.slow_reader.is_some()
                 && !mailbox.is_detached
-                && mailbox.outbox.is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| belongs_to_sender(it, party)))
+                && mailbox
+                    .outbox
+                    .is_nearly_filled_by(|it| it.from.as_ref().is_some_and(|it| belongs_to_sender(it, party)))
         })
     }
 

@@ -146,8 +146,8 @@ impl Outbox {
         let OutboxUsage { bulk_stanzas, bulk_bytes, placeholders, .. } = self.usage;
         let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.usage.bytes + stanza.weight());
         // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
-        let is_full_without_bulk =
-            stanzas - bulk_stanzas >= STANZAS_MAX || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
+        let is_full_without_bulk = stanzas - bulk_stanzas >= STANZAS_MAX
+            || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
         is_full_without_bulk || stanzas >= STANZAS_WITH_BULK_MAX || bytes > 2 * BYTES_MAX
     }
 
@@ -169,7 +169,8 @@ impl Outbox {
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
         let (stanzas, bytes) = (self.stanzas.len(), self.usage.bytes);
-        let has_many = stanzas - self.usage.bulk_stanzas >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
+        let has_many =
+            stanzas - self.usage.bulk_stanzas >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
         (has_many && 2 * selected().count() >= stanzas)
             || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
     }
@@ -309,8 +310,11 @@ impl Outbox {
         self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
         self.sent_count = usize::try_from(kept).unwrap_or(usize::MAX).min(self.sent_count);
-        let received_stanzas =
-            self.stanzas.iter_mut().take(self.sent_count).map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
+        let received_stanzas = self
+            .stanzas
+            .iter_mut()
+            .take(self.sent_count)
+            .map(|received_stanzas| std::mem::take(&mut received_stanzas.guard));
         released.extend(received_stanzas.filter(AckGuard::is_awaited));
         self.remove_unsent_placeholders();
         released

@@ -35,8 +35,11 @@ impl Failover {
     /// into one proposal are left for the next call.
     pub async fn replicate_and_release_senders(&self, sessions: &[SessionKey]) {
         self.replicate_unacked(sessions, Sequence(0)).await;
-        let redelivery =
-            |key: &SessionKey| Redelivery { key: *key, to_add: self.delivery.stored_ids_awaiting_ack(*key), to_remove: Vec::new() };
+        let redelivery = |key: &SessionKey| Redelivery {
+            key: *key,
+            to_add: self.delivery.stored_ids_awaiting_ack(*key),
+            to_remove: Vec::new(),
+        };
         let redeliveries = first_batch(sessions.iter().map(redelivery));
         if redeliveries.is_empty() {
             return;

@@ -83,7 +83,8 @@ impl Failover {
             }
             for (key, undelivered) in batch {
                 let safe: HashSet<_> = undelivered.iter().filter_map(|stanza| stanza.unstored_dedup_key()).collect();
-                self.delivery.release_guards(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
+                self.delivery
+                    .release_guards(key, |stanza| stanza.unstored_dedup_key().is_some_and(|it| safe.contains(&it)));
             }
         }
     }

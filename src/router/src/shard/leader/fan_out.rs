@@ -114,9 +114,9 @@ impl ShardLeader {
             _ => None,
         };
         let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
-            (None, _) => {
-                state.record_by_jid(recipient).map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key]))
-            }
+            (None, _) => state
+                .record_by_jid(recipient)
+                .map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key])),
             (Some(account), _) if !state.is_connected(&account) => Targets::None,
             (Some(account), Some(accepts)) => Targets::Sessions(
                 state.records(&account).filter(|it| accepts(&it.session)).map(|it| it.session.key).collect(),

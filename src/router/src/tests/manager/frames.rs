@@ -145,7 +145,8 @@ impl Manager {
                 while session.last_accepted_sequence < accepted.0 && session.unaccepted_events.pop_front().is_some() {
                     session.last_accepted_sequence += 1;
                 }
-                let to_retransmit: Vec<_> = session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();
+                let to_retransmit: Vec<_> =
+                    session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();
                 let epoch = session.bound.epoch;
                 if !restored.is_empty() {
                     self.send(id.shard, ToRouter::Restore { session: id, epoch, last, stanzas: restored.into() });
@@ -170,7 +171,9 @@ impl Manager {
 
     /// Whether a session's client has closed its stream, and the router has not accepted the `Ended` frame yet.
     fn is_stream_closing(&self, id: SessionId) -> bool {
-        self.sessions.get(&id).is_some_and(|session| matches!(session.unaccepted_events.back(), Some(Inbound::Ended(_))))
+        self.sessions
+            .get(&id)
+            .is_some_and(|session| matches!(session.unaccepted_events.back(), Some(Inbound::Ended(_))))
     }
 
     /// Handles a delivery from the leader of a term. Returns `false` if the session must get it from another leader.

@@ -70,7 +70,14 @@ async fn run_with_faults(
     harness.add_users(OFFLINE_USERS).await;
     harness.settle().await;
     let seen = (0..).zip(&harness.users).map(|(number, user)| {
-        (number, Account { events: user.events.clone(), archive: harness.archived_messages(&account(number)), reverse_ids: None })
+        (
+            number,
+            Account {
+                events: user.events.clone(),
+                archive: harness.archived_messages(&account(number)),
+                reverse_ids: None,
+            },
+        )
     });
     let history = History(seen.collect());
     let mut violations = harness.cluster_violations();

@@ -94,7 +94,15 @@ impl Client {
     /// Creates a disconnected client.
     pub(super) fn new(account: BareJid) -> Self {
         let (unacked, events) = (VecDeque::new(), VecDeque::new());
-        Self { account, connection: None, abandoned_connection: None, resumption: None, acked_count: 0, unacked, events }
+        Self {
+            account,
+            connection: None,
+            abandoned_connection: None,
+            resumption: None,
+            acked_count: 0,
+            unacked,
+            events,
+        }
     }
 
     /// The number of the manager that the client is connected to.

@@ -116,8 +116,9 @@ impl Subscriptions {
     fn violations_for(&self, one: u32, users: &[RosterUser]) -> Vec<RuleViolation> {
         let user = &users[one as usize];
         let mut violations = user.violations.clone();
-        violations
-            .extend(user.unanswered_iq_ids.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))));
+        violations.extend(
+            user.unanswered_iq_ids.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))),
+        );
         for other in 0..USERS {
             let (known, expected) = (user.subscription(other), self.subscription(one, other));
             if known != expected {

@@ -69,7 +69,11 @@ pub(super) async fn run(seed: u64) -> Outcome {
     let seen = harness.users.iter().map(|it| {
         (
             it.number,
-            Account { events: it.events.clone(), archive: harness.archived_messages(&account(it.number)), reverse_ids: None },
+            Account {
+                events: it.events.clone(),
+                archive: harness.archived_messages(&account(it.number)),
+                reverse_ids: None,
+            },
         )
     });
     let history = History(seen.collect());

@@ -213,8 +213,9 @@ fn violations_for(
     violations
         .retain(|it| it.rule != Rule::AllDelivered || !(was_disconnected(occupant) || is_visitor(occupant.number)));
     let mut found_violations: Vec<_> = violations.into_iter().map(RuleViolation::from).collect();
-    found_violations
-        .extend(order_violations(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)));
+    found_violations.extend(
+        order_violations(archive, &received).into_iter().map(|details| RuleViolation::new("OneOrder", details)),
+    );
     if has_lost_session(occupant) || is_visitor(occupant.number) {
         return found_violations;
     }

@@ -237,9 +237,8 @@ impl Receiving {
     fn apply_exchange_step(&mut self, login: Box<Login>, step: Step, grant: Option<Grant>) -> Vec<Output> {
         match step {
             Step::Challenge(challenge) => self.send_challenge(login, &challenge),
-            Step::Ask(question) => {
-                self.request_verification(login, Attempt::new(question.account().clone(), Credential::Question(question)))
-            }
+            Step::Ask(question) => self
+                .request_verification(login, Attempt::new(question.account().clone(), Credential::Question(question))),
             Step::Success { account, data } => {
                 self.complete_authentication(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
             }

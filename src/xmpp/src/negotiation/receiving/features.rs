@@ -30,7 +30,9 @@ impl Receiving {
         }
         let methods = self.methods();
         if !methods.is_empty() {
-            Element::new(ns::SASL, "mechanisms").with_children(mechanism_elements(ns::SASL, &methods)).write(out, ns::CLIENT);
+            Element::new(ns::SASL, "mechanisms")
+                .with_children(mechanism_elements(ns::SASL, &methods))
+                .write(out, ns::CLIENT);
         }
         if self.offers_sasl2() {
             self.sasl2_feature(&methods).write(out, ns::CLIENT);
@@ -57,8 +59,8 @@ impl Receiving {
         let bind =
             Element::new(ns::BIND2, "bind").with_child(Element::new(ns::BIND2, "inline").with_children(features));
         let tokens: Vec<_> = self.token_mechanisms().into_iter().map(Method::Token).collect();
-        let fast =
-            (!tokens.is_empty()).then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
+        let fast = (!tokens.is_empty())
+            .then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
         let upgrades = UPGRADE_HASHES.into_iter().filter(|_| policy.scram);
         Element::new(ns::SASL2, "authentication")
             .with_children(mechanism_elements(ns::SASL2, methods))

@@ -180,8 +180,13 @@ impl Receiving {
         let Some(bind) = inline.requests.bind.take() else { return self.succeed_unbound(*inline) };
         // A device always gets the same resource, so its new session replaces its old one.
         let suffix = self.device.clone().unwrap_or_else(|| self.resource_suffix.clone());
-        let tag: String =
-            bind.child(ns::BIND2, "tag").map(Element::text).unwrap_or_default().chars().take(BIND_TAG_CHARS_MAX).collect();
+        let tag: String = bind
+            .child(ns::BIND2, "tag")
+            .map(Element::text)
+            .unwrap_or_default()
+            .chars()
+            .take(BIND_TAG_CHARS_MAX)
+            .collect();
         let tagged =
             prepare_resource(&format!("{tag}.{suffix}")).ok().filter(|_| !tag.is_empty()).map(|it| it.into_owned());
         let requests = bind.children().filter(|child| child.namespace() != ns::BIND2).cloned().collect();

@@ -41,7 +41,10 @@ fn client_aborts_on_starttls_failure() {
     let mut client = Client::new(config());
     client.handle_event(Event::Connected);
     let starttls = "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>";
-    assert_eq!(client.feed_xml(&format!("{STREAM_HEADER}{starttls}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(
+        client.feed_xml(&format!("{STREAM_HEADER}{starttls}")),
+        "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"
+    );
     client.feed_xml("<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
     assert_eq!(client.outcome, Some(Err(Failure::TlsRefused)));
     assert!(!client.wants_tls);
@@ -53,7 +56,10 @@ fn tls_is_used_wherever_it_is_offered() {
     client.handle_event(Event::Connected);
     let both = features(&["SCRAM-SHA-1"])
         .replace("</stream:features>", "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>");
-    assert_eq!(client.feed_xml(&format!("{STREAM_HEADER}{both}")), "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>");
+    assert_eq!(
+        client.feed_xml(&format!("{STREAM_HEADER}{both}")),
+        "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"
+    );
 }
 
 #[test]
@@ -62,8 +68,14 @@ fn client_aborts_on_server_protocol_violation() {
         |outcome: Option<Result<String, Failure>>| matches!(outcome, Some(Err(Failure::Protocol(_))));
     assert!(is_protocol_failure(client_outcome_after(&[&STREAM_HEADER.replace(" version='1.0'", "")])));
     assert!(is_protocol_failure(client_outcome_after(&[&STREAM_HEADER.replace("im.example.com", "evil.example")])));
-    assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"])));
-    assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"])));
+    assert!(is_protocol_failure(client_outcome_after(&[
+        STREAM_HEADER,
+        "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"
+    ])));
+    assert!(is_protocol_failure(client_outcome_after(&[
+        STREAM_HEADER,
+        "<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>"
+    ])));
     assert!(is_protocol_failure(client_outcome_after(&[STREAM_HEADER, "<message><body>hi</body></message>"])));
     assert_eq!(client_outcome_after(&[STREAM_HEADER, "</stream:stream>"]), Some(Err(Failure::Closed)));
 }
@@ -71,7 +83,10 @@ fn client_aborts_on_server_protocol_violation() {
 #[test]
 fn client_aborts_if_no_offered_mechanism_is_usable() {
     let no_mechanism = |names: &str| Some(Err(Failure::NoMechanism(names.into())));
-    assert_eq!(client_outcome_after(&[STREAM_HEADER, &features(&["X-OTHER", "EXTERNAL"])]), no_mechanism("X-OTHER EXTERNAL"));
+    assert_eq!(
+        client_outcome_after(&[STREAM_HEADER, &features(&["X-OTHER", "EXTERNAL"])]),
+        no_mechanism("X-OTHER EXTERNAL")
+    );
     assert_eq!(client_outcome_after(&[STREAM_HEADER, "<stream:features/>"]), no_mechanism(""));
 }
 

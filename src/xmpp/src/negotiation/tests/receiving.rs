@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{Server, FAKE_RANDOM_TOKEN, bindings, offer};
+use super::{FAKE_RANDOM_TOKEN, Server, bindings, offer};
 use crate::negotiation::receiving::{Event, Offer};
 use crate::sasl::{ChannelBindings, encode_base64};
 use crate::stanza_error::Condition;
@@ -43,7 +43,10 @@ fn sasl_failure(condition: &str) -> String {
 fn authenticated_server(offer: Offer) -> Server {
     let mut server = Server::with_direct_tls(offer, ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
-    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL_XMLNS}></success>[restart]"));
+    assert_eq!(
+        server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")),
+        format!("<success {SASL_XMLNS}></success>[restart]")
+    );
     server.feed_xml(STREAM_HEADER);
     server
 }
@@ -129,7 +132,8 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
         );
         assert_eq!(server.feed_xml(STARTTLS), "");
     }
-    let between_servers = stream_header_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
+    let between_servers =
+        stream_header_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
     assert_eq!(
         Server::new(offer()).feed_xml(&between_servers),
         header("im.example.com") + &stream_error("invalid-namespace")
@@ -145,8 +149,8 @@ fn higher_version_and_unnormalized_domain_are_accepted() {
 
 #[test]
 fn response_header_is_addressed_to_the_clients_from() {
-    let answer =
-        Server::new(offer()).feed_xml(&stream_header_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
+    let answer = Server::new(offer())
+        .feed_xml(&stream_header_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
     assert!(answer.contains(" from='im.example.com' to='juliet@im.example.com' "), "{answer}");
 }
 
@@ -274,7 +278,10 @@ fn stream_management_is_refused_before_authentication() {
     for xml in ["<enable xmlns='urn:xmpp:sm:3'/>", "<resume xmlns='urn:xmpp:sm:3' previd='known' h='0'/>"] {
         assert_eq!(server.feed_xml(xml), management_failed("", "unexpected-request"), "{xml}");
     }
-    assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), format!("<success {SASL_XMLNS}></success>[restart]"));
+    assert_eq!(
+        server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")),
+        format!("<success {SASL_XMLNS}></success>[restart]")
+    );
 }
 
 #[test]
@@ -360,7 +367,9 @@ fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
     }
     let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
-    assert!(server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>"));
+    assert!(
+        server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>")
+    );
 }
 
 #[test]
@@ -458,16 +467,28 @@ fn fragments() -> Vec<String> {
     let bind = "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
     let register = "<iq type='get' id='1'><query xmlns='jabber:iq:register'/></iq>";
     let scram = encode_base64(b"n,,n=juliet,r=abc");
-    [STREAM_HEADER, STREAM_HEADER, STARTTLS, bind, register, "</stream:stream>", "<presence/>", " ", "<!-- -->", "<a", "/>"]
-        .into_iter()
-        .map(str::to_owned)
-        .chain([
-            plain_auth("\0juliet\0wrong"),
-            format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'>{scram}</auth>"),
-            format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'/>"),
-            format!("<response {SASL_XMLNS}>{scram}</response>"),
-            format!("<response {SASL_XMLNS}>Yz1iaXdzLHI9YWJjLHA9QUFBQQ==</response>"),
-            format!("<abort {SASL_XMLNS}/>"),
-        ])
-        .collect()
+    [
+        STREAM_HEADER,
+        STREAM_HEADER,
+        STARTTLS,
+        bind,
+        register,
+        "</stream:stream>",
+        "<presence/>",
+        " ",
+        "<!-- -->",
+        "<a",
+        "/>",
+    ]
+    .into_iter()
+    .map(str::to_owned)
+    .chain([
+        plain_auth("\0juliet\0wrong"),
+        format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'>{scram}</auth>"),
+        format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'/>"),
+        format!("<response {SASL_XMLNS}>{scram}</response>"),
+        format!("<response {SASL_XMLNS}>Yz1iaXdzLHI9YWJjLHA9QUFBQQ==</response>"),
+        format!("<abort {SASL_XMLNS}/>"),
+    ])
+    .collect()
 }

@@ -173,7 +173,10 @@ fn illegal_namespace_declarations_are_refused() {
             "<x xmlns='http://www.w3.org/2000/xmlns/'/>",
         ],
     );
-    assert_eq!(scan_items("<message xmlns:xml='http://www.w3.org/XML/1998/namespace'><x xmlns=''/></message>").len(), 1);
+    assert_eq!(
+        scan_items("<message xmlns:xml='http://www.w3.org/XML/1998/namespace'><x xmlns=''/></message>").len(),
+        1
+    );
 }
 
 #[test]

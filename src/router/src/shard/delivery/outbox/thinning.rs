@@ -43,7 +43,8 @@ fn is_groupchat(stanza: &Envelope) -> bool {
 /// Whether a room has archived a message. A room on another server signals that with a `<stanza-id/>` (XEP-0313 §6.1.2).
 fn is_archived(stanza: &Envelope) -> bool {
     const STANZA_ID_START_TAG: &[u8] = b"<stanza-id";
-    stanza.stored_id() > 0 || stanza.content.windows(STANZA_ID_START_TAG.len()).any(|bytes| bytes == STANZA_ID_START_TAG)
+    stanza.stored_id() > 0
+        || stanza.content.windows(STANZA_ID_START_TAG.len()).any(|bytes| bytes == STANZA_ID_START_TAG)
 }
 
 /// Classifies stanzas by importance. They must be passed in newest first.
@@ -129,7 +130,8 @@ impl Outbox {
     pub(super) fn remove_unsent_placeholders(&mut self) {
         if self.usage.placeholders > 0 {
             let (before, mut indices) = (self.stanzas.len(), 0..);
-            self.stanzas.retain(|it| indices.next().is_some_and(|at| at < self.sent_count) || !is_placeholder(&it.stanza));
+            self.stanzas
+                .retain(|it| indices.next().is_some_and(|at| at < self.sent_count) || !is_placeholder(&it.stanza));
             self.usage.placeholders -= before - self.stanzas.len();
         }
     }

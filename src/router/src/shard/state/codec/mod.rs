@@ -182,7 +182,9 @@ impl Command {
             CommandKind::ReadsArchive(ReadsArchiveMessage { number, epoch, newest }) => {
                 change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest)))
             }
-            CommandKind::Flag(it) => change(key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.flag.then(Bytes::new))),
+            CommandKind::Flag(it) => {
+                change(key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.flag.then(Bytes::new)))
+            }
             CommandKind::Slot(it) => change(key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value)),
             CommandKind::Available(message) => {
                 let available = message.available.ok_or_else(|| missing("the presence"))?;
@@ -212,7 +214,9 @@ fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
             epoch: session.epoch,
             newest: newest.0,
         }),
-        SessionChange::Slot(LEGACY_FLAG_SLOT, value) => CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() }),
+        SessionChange::Slot(LEGACY_FLAG_SLOT, value) => {
+            CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() })
+        }
         SessionChange::Slot(slot, value) => {
             CommandKind::Slot(SlotMessage { key: key(), slot: slot.0.into(), value: value.clone() })
         }
