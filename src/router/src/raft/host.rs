@@ -213,7 +213,7 @@ impl RaftHost {
     }
 
     /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it reads.
-    pub fn read_surviving_state(&self, group: GroupId) -> Result<Option<SurvivingState>, OpenError> {
+    pub fn read_closed_replica_state(&self, group: GroupId) -> Result<Option<SurvivingState>, OpenError> {
         let Some((_, stored)) = self.inner.storage.open(group)? else { return Ok(None) };
         let last = stored.snapshot.as_ref().and_then(|snapshot| snapshot.meta.last_log_id);
         let first = last.map_or(0, |last| last.index() + 1);

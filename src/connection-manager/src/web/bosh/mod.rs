@@ -205,7 +205,7 @@ async fn create_session(web: &Arc<Web>, client: IpAddr, body: Body) -> Option<By
     let Some(admitted) = shared.admission.admit(client, TransportLabel::Bosh, Instant::now()) else {
         return Some(Condition::PolicyViolation.response());
     };
-    let sid = format!("{:0MANAGER_DIGITS$x}{}", shared.uplink.incarnation(), random::hex(&random::bytes::<16>()));
+    let sid = format!("{:0SID_MANAGER_DIGITS$x}{}", shared.uplink.incarnation(), random::hex(&random::bytes::<16>()));
     let (reply, response) = oneshot::channel();
     let session = Session::new(&sid, &body, reply, Instant::now());
     let (session_end, stream_end) = tokio::io::duplex(PIPE_BYTES);

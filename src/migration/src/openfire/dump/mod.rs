@@ -154,7 +154,7 @@ impl Dump {
             let Some(bytes) = statements.next(false)? else { break };
             let (text, before) = (String::from_utf8_lossy(&bytes), std::mem::take(&mut previous));
             let text = text.trim_start_matches('\u{feff}');
-            if let Some((name, columns, _)) = syntax::parse_target(text, "INSERT INTO ") {
+            if let Some((name, columns, _)) = syntax::parse_table_and_columns(text, "INSERT INTO ") {
                 let table = self.tables.entry(name.clone()).or_default();
                 if before != name {
                     table.ranges.push(range);
@@ -162,16 +162,17 @@ impl Dump {
                 table.ranges.last_mut().into_iter().for_each(|range| range.rows += 1);
                 table.columns = columns.unwrap_or(std::mem::take(&mut table.columns));
                 previous = name;
-            } else if let Some((name, Some(columns), _)) = syntax::parse_target(text, "COPY ") {
+            } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "COPY ") {
                 let mut range = RowRange { start: statements.position, line: statements.line, rows: 0, is_copy: true };
                 let truncated = || input_error(&self.path, format_args!("the file ends inside the table {name}"));
                 while statements.next(true)?.ok_or_else(truncated)? != b"\\." {
                     range.rows += 1;
                 }
                 self.tables.insert(name, Table { columns, ranges: vec![range] });
-            } else if let Some((name, Some(columns), _)) = syntax::parse_target(text, "CREATE MEMORY TABLE ") {
+            } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "CREATE MEMORY TABLE ")
+            {
                 self.tables.insert(name, Table { columns, ranges: Vec::new() });
-            } else if let Some((name, ..)) = syntax::parse_target(text, "CREATE CACHED TABLE ") {
+            } else if let Some((name, ..)) = syntax::parse_table_and_columns(text, "CREATE CACHED TABLE ") {
                 return Err(input_error(
                     &self.path,
                     format_args!(

@@ -5,7 +5,10 @@ use std::borrow::Cow;
 type Values<'a> = Vec<Option<Cow<'a, str>>>;
 
 /// Parses a statement that starts with `prefix`. Returns the table name, the column list if there is one, and the remaining text.
-pub(super) fn parse_target<'a>(statement: &'a str, prefix: &str) -> Option<(String, Option<Vec<String>>, &'a str)> {
+pub(super) fn parse_table_and_columns<'a>(
+    statement: &'a str,
+    prefix: &str,
+) -> Option<(String, Option<Vec<String>>, &'a str)> {
     let normalize_name = |name: &str| name.rsplit('.').next().unwrap_or(name).trim_matches('"').to_lowercase();
     let text = statement.strip_prefix(prefix)?;
     let (name, rest) = text.split_at(text.find([' ', '('])?);
@@ -36,7 +39,7 @@ pub(super) fn insert_values<'a>(
     is_hsqldb: bool,
     literal: &dyn Fn(usize, &'a str) -> Result<Cow<'a, str>, String>,
 ) -> Result<Values<'a>, String> {
-    let start = parse_target(statement, "INSERT INTO ")
+    let start = parse_table_and_columns(statement, "INSERT INTO ")
         .and_then(|(.., rest)| rest.trim_start().strip_prefix("VALUES")?.trim_start().strip_prefix('('));
     let (mut rest, mut values) = (start.ok_or("it has no VALUES")?, Vec::new());
     loop {
@@ -102,7 +105,7 @@ mod tests {
     fn a_table_definition_gives_its_columns_without_constraints() {
         let statement = "CREATE MEMORY TABLE PUBLIC.OFX(NAME VARCHAR(64) NOT NULL,\"RANK\" NUMERIC(5,2),CONSTRAINT X_PK PRIMARY KEY(NAME,\"RANK\"))";
         assert_eq!(
-            parse_target(statement, "CREATE MEMORY TABLE "),
+            parse_table_and_columns(statement, "CREATE MEMORY TABLE "),
             Some(("ofx".into(), Some(vec!["name".into(), "rank".into()]), ""))
         );
     }

@@ -36,7 +36,7 @@ pub fn state_from_disk(host: &RaftHost, group: GroupId) -> Option<ShardState> {
     let log_unreadable = |error: &dyn std::fmt::Display| {
         tracing::error!(group = group.0, %error, "cannot read the surviving replica of a lost shard; recovering it without sessions");
     };
-    let surviving = host.read_surviving_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
+    let surviving = host.read_closed_replica_state(group).inspect_err(|error| log_unreadable(error)).ok()??;
     let state = match surviving.snapshot {
         Some(snapshot) => ShardState::decode(&snapshot).inspect_err(|error| log_unreadable(error)).ok()?,
         None => ShardState::default(),
