@@ -403,8 +403,9 @@ fn offline_contact_is_read_only_for_the_first_login() {
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
     juliet.disconnects();
     assert!(last_nicks(&world, "first").contains("Jules"));
+    let second = world.connect("romeo@example.com/second");
     world.store().take_calls();
-    assert!(last_nicks(&world, "second").contains("Jules"));
+    assert!(advertise(&second, NICK, NICK).concat().contains("Jules"));
     assert_eq!(world.store().take_calls(), [""; 0]);
 }
 

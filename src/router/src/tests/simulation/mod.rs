@@ -208,10 +208,10 @@ fn room_invariants_hold_for_regression_seeds() {
 fn planted_bugs_are_found() {
     const SEARCH_SEEDS: Range<u64> = 0..80;
     for (bug, rule, last_finding_seed) in [
-        (Bug::NoDeduplication, "NothingDoubled", 0),
+        (Bug::NoDeduplication, "NoDuplicates", 0),
         (Bug::IdReused, "NothingForgotten", 1),
         (Bug::HastyAcknowledgement, "NothingLost", 4),
-        (Bug::NoFence, "NothingDoubled", 11),
+        (Bug::NoFence, "NoDuplicates", 11),
         (Bug::EpochNotChecked, "SessionKept", 4),
         (Bug::VoteNotSynced, "OneLeader", 5),
     ] {

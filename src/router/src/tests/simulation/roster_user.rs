@@ -120,7 +120,7 @@ impl RosterUser {
             (StanzaType::Iq(IqType::Get), _) => {
                 if let Some(id) = self.received_requests.replace(id) {
                     self.violations.push(RuleViolation::new(
-                        "NothingDoubled",
+                        "NoDuplicates",
                         format!("{} received request {id} twice", self.number),
                     ));
                 }
