@@ -9,7 +9,7 @@ mod syntax;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|statement: &str| {
-    syntax::parse_target(statement, "COPY ");
+    syntax::parse_table_and_columns(statement, "COPY ");
     let inserted =
         [true, false].map(|is_hsqldb| syntax::insert_values(statement, is_hsqldb, &|_, text| Ok(text.into())));
     for values in inserted.into_iter().flatten().chain([syntax::copy_values(statement)]) {
