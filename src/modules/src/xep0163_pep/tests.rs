@@ -405,7 +405,7 @@ fn offline_contact_is_read_only_for_the_first_login() {
     assert!(last_nicks(&world, "first").contains("Jules"));
     let second = world.connect("romeo@example.com/second");
     world.store().take_calls();
-    assert!(advertise(&second, NICK, NICK).concat().contains("Jules"));
+    assert!(advertise_caps(&second, NICK_NODE, NICK_NODE).concat().contains("Jules"));
     assert_eq!(world.store().take_calls(), [""; 0]);
 }
 
